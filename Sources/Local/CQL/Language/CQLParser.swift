@@ -1,19 +1,19 @@
-/// Turns text into statements.
+/// Parses CQL text into statements.
 ///
-/// Pure: it knows no schema and resolves no name. Whatever the text, it returns a statement or throws; how deep a
-/// statement may nest, and so how deep anything that walks its tree recurses, is bounded.
+/// It is pure: it has no schema and resolves no names. For any input it returns a statement or throws. Nesting depth is
+/// bounded, which also bounds the recursion of any code that walks the syntax tree.
 package enum CQLParser {
-    /// How deep terms, types, selectors and parentheses may nest in each other.
+    /// The maximum nesting depth of terms, types, selectors and parentheses.
     package static let maximumDepth = 100
-    /// How many operators, fields and elements one expression may chain, such as `a + b + c`.
+    /// The maximum number of operators, fields and elements chained in one expression, such as `a + b + c`.
     package static let maximumChainLength = 250
-    /// How many words, constants and signs a statement may have. A tree takes hundreds of bytes for each, so a statement
-    /// of small ones would take far more memory than its text.
+    /// The maximum number of lexemes in a statement. The syntax tree takes hundreds of bytes for each, so it could
+    /// otherwise be far larger than the text.
     package static let maximumLexemeCount = 1 << 20
     /// The protocol counts bind markers in 16 bits.
     package static let maximumBindMarkerCount = 65_535
 
-    /// Parses one statement, which any number of semicolons may follow.
+    /// Parses one statement, optionally followed by semicolons.
     package static func parse(_ text: String) throws(CQLSyntaxError) -> ParsedStatement {
         var parser = try StatementParser(text)
         let statement = try parser.statement()
@@ -22,7 +22,7 @@ package enum CQLParser {
         return ParsedStatement(statement: statement, bindMarkers: parser.bindMarkers, text: text)
     }
 
-    /// Parses one term that stands alone, such as the initial state of an aggregate in a schema table.
+    /// Parses a standalone term, such as the initial state of an aggregate in a schema table.
     package static func parseTerm(_ text: String) throws(CQLSyntaxError) -> Term {
         var parser = try StatementParser(text)
         let term = try parser.term()
@@ -30,7 +30,7 @@ package enum CQLParser {
         return term
     }
 
-    /// Parses one type that stands alone, such as the type of a column in a schema table.
+    /// Parses a standalone type, such as the type of a column in a schema table.
     package static func parseType(_ text: String) throws(CQLSyntaxError) -> TypeName {
         var parser = try StatementParser(text)
         let type = try parser.typeName()
@@ -38,7 +38,7 @@ package enum CQLParser {
         return type
     }
 
-    /// Parses what stands after WHERE, such as the clause of a view in a schema table.
+    /// Parses the text after WHERE, such as the clause of a view in a schema table.
     package static func parseWhereClause(_ text: String) throws(CQLSyntaxError) -> WhereClause {
         var parser = try StatementParser(text)
         let clause = try parser.relations()

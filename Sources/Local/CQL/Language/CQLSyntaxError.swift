@@ -1,10 +1,10 @@
-/// Why a text is not a statement.
+/// A CQL syntax error.
 package struct CQLSyntaxError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The whole message for a client; where the grammar is at fault it starts with the line and the column.
+    /// The complete message for the client. For a grammar error it starts with the line and column.
     package let message: String
-    /// Counts from 1; 0 when the text ended too early.
+    /// Starts at 1. 0 for an unexpected end of input.
     package let line: Int
-    /// Counts UTF-16 units from 0; -1 when the text ended too early.
+    /// In UTF-16 code units, starting at 0. -1 for an unexpected end of input.
     package let column: Int
 
     package init(message: String, line: Int, column: Int) {

@@ -1,23 +1,23 @@
 import DataModel
 
-/// How names are written so that they read back as themselves.
+/// Quotes names and strings so that they parse back unchanged.
 package enum Identifier {
-    /// The name as a statement spells it: in double quotes unless it is a lower-case word that is not reserved.
+    /// Returns the name in double quotes, unless it is a lowercase word that is not reserved.
     package static func quotedIfNeeded(_ name: String) -> String {
         isPlain(name) ? name : quoted(name)
     }
 
-    /// The name in double quotes, with the quotes inside it doubled.
+    /// Returns the name in double quotes, doubling any inner quotes.
     package static func quoted(_ name: String) -> String {
         CQLIdentifier.quoted(name)
     }
 
-    /// The text as a string literal: in single quotes, with the quotes inside it doubled.
+    /// Returns the text in single quotes, doubling any inner quotes.
     package static func stringLiteral(_ text: String) -> String {
         quoted(text, by: "'")
     }
 
-    /// Whether the grammar keeps the word for itself, whatever the case of its letters.
+    /// Whether the word is a reserved keyword, ignoring case.
     package static func isReserved(_ word: String) -> Bool {
         reservedWords.contains(word.lowercased())
     }
@@ -33,7 +33,7 @@ package enum Identifier {
         let isWord = name.utf8.allSatisfy { byte in
             Lexer.isDigit(byte) || byte == UInt8(ascii: "_") || (byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z"))
         }
-        // `true` and `false` are constants wherever a name could stand, and an old spelling reads as another word.
+        // `true` and `false` always parse as constants, and the legacy spelling parses as another keyword.
         guard isWord, name != "true", name != "false", name != "columnfamilies" else { return false }
         return !reservedWords.contains(name)
     }

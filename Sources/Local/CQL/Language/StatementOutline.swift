@@ -1,33 +1,34 @@
 public import DataModel
 public import Primitives
 
-/// Takes the constants out of a simple statement, so that statements which differ in them alone are parsed once.
+/// Replaces the literals of a simple statement with markers, so that statements that differ only in literals are parsed
+/// once.
 ///
 ///     INSERT INTO t (k, v) VALUES (7, 'it''s')   ─▶   INSERT INTO t (k, v) VALUES (?, ?)   and   7 · it''s
 ///
-/// It knows a small part of the language, and gives up at everything of which the lexer could have another idea: comments,
-/// named markers, collections, arithmetic, casts, durations.
+/// It supports a small subset of CQL and rejects anything that the lexer could interpret differently: comments, named
+/// markers, collections, arithmetic, casts and durations.
 ///
-/// Hot: one pass over each statement that comes as text. Warm, it allocates nothing.
+/// Hot: one pass over each unprepared statement. It allocates nothing once warm.
 public struct StatementOutline: ~Copyable {
-    /// What stands in the text where the outline has a marker.
+    /// What the original text has at the position of a marker in the outline.
     public enum Gap: Equatable, Sendable {
-        /// Of a string what is between its quotes, of a blob its digits.
+        /// The range covers a string without its quotes, or the digits of a blob.
         case constant(LiteralKind, Range<Int>)
         case null
         case marker
     }
 
-    /// The statement with `?` in the places of its constants.
+    /// The statement with `?` in place of its literals.
     public private(set) var text = ByteWriter(capacity: 256)
     public private(set) var gaps: [Gap] = []
 
-    /// The longest outline.
+    /// The maximum size of an outline.
     public static var byteLimit: Int { 4_096 }
 
     public init() {}
 
-    /// Makes the outline of a statement; false when it is not simple enough.
+    /// Builds the outline of a statement. Returns false if the statement is not simple enough.
     public mutating func take(_ statement: UnsafeRawBufferPointer) -> Bool {
         text.removeAll()
         gaps.removeAll(keepingCapacity: true)
@@ -47,9 +48,9 @@ public struct StatementOutline: ~Copyable {
 }
 
 private struct OutlineScan {
-    /// What came last, blanks aside.
+    /// The kind of the previous lexeme.
     private enum Before {
-        /// A sign behind which a value may stand.
+        /// A symbol that a value may follow.
         case opening
         case word, closing, other
     }
@@ -62,7 +63,8 @@ private struct OutlineScan {
         self.bytes = bytes
     }
 
-    /// Moves behind the next gap and says where it starts; no gap at the end of the text, and nil at what is not simple.
+    /// Advances past the next gap and returns it with its offset. The gap is nil at the end of the text. Returns nil
+    /// for unsupported syntax.
     mutating func nextGap() -> (gap: StatementOutline.Gap?, start: Int)? {
         while offset < bytes.count {
             let start: Int = offset
@@ -90,7 +92,7 @@ private struct OutlineScan {
         return (nil, offset)
     }
 
-    /// Zero behind the end.
+    /// Returns zero past the end.
     @inline(__always)
     private func byte(_ index: Int) -> UInt8 { index < bytes.count ? bytes[index] : 0 }
 
@@ -101,7 +103,7 @@ private struct OutlineScan {
         }
     }
 
-    /// Returns whether there was any such byte.
+    /// Skips matching bytes, and returns whether there were any.
     @inline(__always)
     @discardableResult
     private mutating func pass(while matches: (UInt8) -> Bool) -> Bool {
@@ -112,7 +114,7 @@ private struct OutlineScan {
         return end > offset
     }
 
-    /// Nil for a word that is no value, and for what is not known.
+    /// Skips a value. Returns nil for a word that is not a value, and for unsupported syntax.
     private mutating func passValue() -> StatementOutline.Gap? {
         let start: Int = offset
         let first: UInt8 = bytes[start]
@@ -155,7 +157,7 @@ private struct OutlineScan {
         return offset == whole ? .integer : .float
     }
 
-    /// False when the quote is not closed.
+    /// Skips quoted text. Returns false if it is unterminated.
     private mutating func passQuoted() -> Bool {
         let quote: UInt8 = bytes[offset]
         repeat {

@@ -1,4 +1,4 @@
-/// Backup statements take no credentials, but those of other databases do, so users will write them there.
+/// Backup statements accept no credentials, but those of other databases do, so users will put credentials in them.
 extension StatementSecrets {
     /// Whether a URL has a user, a password or a query. A secret key may contain slashes, so any `@` counts.
     package static func areIn(url: String) -> Bool {
@@ -9,9 +9,9 @@ extension StatementSecrets {
         return url[scheme.upperBound...].prefix { $0 != "/" }.contains(":")
     }
 
-    /// Where credentials may begin in a backup statement, which need not be valid; nil for other texts.
+    /// Returns the offset where credentials may start in a backup statement, valid or not. Returns nil for other texts.
     ///
-    /// That is at a URL that has some, at the value of an unknown option, or at any other unexpected string.
+    /// They may start at a URL with credentials, at the value of an unknown option, or at any other unexpected string.
     static func credentialsOffset(_ lexemes: [Lexeme], _ bytes: [UInt8]) -> Int? {
         func word(_ index: Int) -> String {
             index < 0 ? "" : String(decoding: bytes[lexemes[index].range], as: UTF8.self).lowercased()

@@ -1,19 +1,19 @@
-/// Keeps passwords out of whatever shows statements to others than their client: logs, traces, tables, messages.
+/// Redacts passwords wherever a statement is shown to anyone but its client: logs, traces, tables and messages.
 ///
-/// Passwords stand in the definitions of roles and users. Of a statement only they are hidden, and comments with them.
-/// Of a text that is no statement nobody can say where one ends, so everything behind the word PASSWORD is hidden, and of
-/// what looks like the definition of a role everything behind its name.
+/// Passwords occur in role and user definitions. In a valid statement, only passwords and comments are hidden. In
+/// invalid text the end of a password is unknown, so everything after the word PASSWORD is hidden. If the text
+/// resembles a role definition, everything after the role name is hidden.
 package enum StatementSecrets {
-    /// What stands in the place of a secret.
+    /// The replacement for a secret.
     package static let mask = "*******"
 
-    /// The text as it may be shown.
+    /// Returns the redacted text.
     package static func hidden(_ text: String) -> String { withoutSecrets(text) ?? text }
 
-    /// Whether the text has something that `hidden` hides.
+    /// Whether `hidden` would redact anything.
     package static func areIn(_ text: String) -> Bool { withoutSecrets(text) != nil }
 
-    /// Whether one of several statements has.
+    /// Whether any statement of a script contains a secret.
     package static func areIn(script: String) -> Bool {
         var splitter = StatementSplitter()
         splitter.append(script)
@@ -23,7 +23,7 @@ package enum StatementSecrets {
         return splitter.takeRemainder().map { areIn($0.text) } ?? false
     }
 
-    /// Nil when there are none.
+    /// Returns the redacted text, or nil if it has no secrets.
     private static func withoutSecrets(_ text: String) -> String? {
         let bytes = Array(text.utf8)
         let wordEnd: Int? = end(of: "password", in: bytes)
@@ -41,9 +41,9 @@ package enum StatementSecrets {
         return String(decoding: bytes[..<cut], as: UTF8.self) + " " + mask
     }
 
-    // MARK: What may have secrets
+    // MARK: Detection
 
-    /// Words that no definition of a role begins with. Most texts do, and are not looked at any further.
+    /// Keywords that cannot start a role definition. Most texts start with one and need no further inspection.
     private static let harmlessWords: Set<String> = [
         "select", "insert", "update", "delete", "begin", "use", "truncate", "drop", "describe", "desc",
     ]
@@ -56,7 +56,7 @@ package enum StatementSecrets {
         return harmlessWords.contains(String(decoding: bytes[start..<end], as: UTF8.self).lowercased())
     }
 
-    /// Where the first occurrence of a word of small letters ends, whatever the case of its letters in the text.
+    /// Returns the end of the first occurrence of a lowercase word, ignoring case.
     private static func end(of word: StaticString, in bytes: [UInt8]) -> Int? {
         let wanted = Array(word.description.utf8)
         guard bytes.count >= wanted.count else { return nil }
@@ -66,14 +66,14 @@ package enum StatementSecrets {
         return nil
     }
 
-    /// What CREATE and ALTER have behind them where they are not about a role.
+    /// The keywords that follow CREATE or ALTER in statements that are not about roles.
     private static let otherThings: Set<Keyword> = [
         .keyspace, .schema, .table, .type, .index, .custom, .materialized, .function, .aggregate, .trigger, .or,
     ]
 
-    /// The place of the name in the definition of a role or a user; nil for other texts.
+    /// Returns the lexeme index of the name in a role or user definition, or nil for other texts.
     ///
-    /// - Parameter isStrict: whether its first words are spelled as they should be.
+    /// - Parameter isStrict: whether the leading keywords must be spelled correctly.
     private static func nameIndex(_ lexemes: [Lexeme], isStrict: Bool) -> Int? {
         guard lexemes.count > 3 else { return nil }
         let definesAny: Bool = lexemes[0].keyword == .create || lexemes[0].keyword == .alter
@@ -91,7 +91,7 @@ package enum StatementSecrets {
 
     // MARK: Statements
 
-    /// The definition of a role with its passwords hidden, and without its comments; nil when it has neither.
+    /// Returns a role definition with its passwords masked and its comments removed, or nil if it has neither.
     private static func masked(_ lexer: Lexer, nameIndex: Int) -> String? {
         let lexemes: [Lexeme] = lexer.lexemes
         var shown: [UInt8] = []
@@ -118,15 +118,14 @@ package enum StatementSecrets {
 
     private static func isText(_ lexeme: Lexeme) -> Bool { lexeme.kind == .string || lexeme.kind == .dollarString }
 
-    /// Whether the text behind two lexemes is a password, or a value of OPTIONS, of which nobody knows what it is.
+    /// Whether the string after these two lexemes is a password or an OPTIONS value, which could be anything.
     private static func isSecret(behind last: Lexeme, _ lastButOne: Lexeme) -> Bool {
         last.keyword == .password || last.kind == .equal && lastButOne.keyword == .password || last.kind == .colon
     }
 
     // MARK: Syntax errors
 
-    /// Where secrets may begin in the text in front of a place at which the parser gives up, and there; nil when the text
-    /// has none up to there.
+    /// Returns the offset where secrets may start, if it is at or before the lexeme at which parsing failed.
     static func offset(in lexemes: [Lexeme], of bytes: [UInt8], upTo position: Int) -> Int? {
         if let start = credentialsOffset(lexemes, bytes), start <= Int(lexemes[position].start) { return start }
         guard let name = nameIndex(lexemes, isStrict: true), name < position else { return nil }
@@ -139,8 +138,8 @@ package enum StatementSecrets {
         return nil
     }
 
-    /// Whether a lexeme behind the beginning of the secrets may be named: signs and words of the language, where no
-    /// password is expected.
+    /// Whether an error may show a lexeme that follows the start of the secrets. Only symbols and keywords may be
+    /// shown, and only where no password is expected.
     static func mayShow(_ lexeme: Lexeme, behind last: Lexeme) -> Bool {
         if lexeme.keyword != nil { return last.keyword != .password && last.kind != .equal }
         switch lexeme.kind {

@@ -1,17 +1,17 @@
-/// A statement without the values in it, so that it can be shown to whoever may not see data, and so that statements which
-/// differ in their values alone look alike.
+/// Strips the values from a statement, so that it can be shown to users who may not see data, and so that statements
+/// that differ only in values look the same.
 package enum StatementShape {
-    /// The text with `?` in the place of every constant; what comes behind the limit is cut off.
+    /// Returns the text with `?` in place of every literal.
     ///
-    /// - Parameter byteLimit: of the result.
+    /// - Parameter byteLimit: the size that the result is truncated to.
     package static func of(_ text: String, byteLimit: Int = 1_000) -> String {
         let lexer = Lexer(Array(StatementSecrets.hidden(text).utf8.prefix(byteLimit * 4)))
         var shown: [UInt8] = []
         var end = 0
-        // What cannot be read may be a value that has no end.
+        // Omit invalid input, which may be an unterminated value.
         for lexeme in lexer.lexemes where shown.count < byteLimit && lexeme.kind != .end && lexeme.kind != .invalid {
             let gap: ArraySlice<UInt8> = lexer.bytes[end..<Int(lexeme.start)]
-            // Comments may say anything.
+            // Drop comments, which may contain anything.
             if !gap.isEmpty, !shown.isEmpty { shown.append(UInt8(ascii: " ")) }
             end = Int(lexeme.end)
             switch lexeme.kind {

@@ -1,23 +1,22 @@
-/// Cuts a stream of text into statements, for shells and scripts.
+/// Splits a stream of text into statements, for shells and scripts.
 ///
-/// A statement ends at a semicolon that is outside of strings, quoted names and comments, and not inside of
-/// `BEGIN BATCH … APPLY BATCH` or `BEGIN TRANSACTION … COMMIT TRANSACTION`. The splitter knows no more of the grammar
-/// than that: it never throws, and leaves it to the parser to say what is wrong with a statement. It reads every byte
-/// once, however the text is cut into pieces.
+/// A statement ends at a semicolon outside strings, quoted names, comments, `BEGIN BATCH … APPLY BATCH` and `BEGIN
+/// TRANSACTION … COMMIT TRANSACTION`. The splitter knows nothing else about the grammar: it never throws and leaves
+/// syntax errors to the parser. It reads every byte once, regardless of chunk boundaries.
 package struct StatementSplitter {
     /// A complete statement.
     package struct Piece: Hashable, Sendable {
-        /// From the first byte that is no blank or comment up to the semicolon, which is left out.
+        /// The statement without leading whitespace and comments, and without its semicolon.
         package let text: String
-        /// Where `text` lies in everything appended so far, in bytes of UTF-8.
+        /// The range of `text` in all input appended so far, in UTF-8 bytes.
         package let range: Range<Int>
     }
 
-    /// What the text that follows the last complete statement is in the middle of.
+    /// The state of the text after the last complete statement.
     package enum Remainder: Hashable, Sendable {
-        /// Nothing but blanks and comments.
+        /// Only whitespace and comments.
         case nothing
-        /// A statement without its semicolon, which may be complete otherwise.
+        /// A statement without its semicolon, which may be otherwise complete.
         case statement
         /// A batch or a transaction.
         case batch
@@ -31,22 +30,22 @@ package struct StatementSplitter {
         case code, word, string, quotedName, dollarString, lineComment, blockComment
     }
 
-    /// A part of the stream that starts at `base`.
+    /// The buffered part of the stream, starting at stream offset `base`.
     private var bytes: [UInt8] = []
     private var base = 0
-    /// How many of `bytes` have been handed out.
+    /// The number of buffered bytes that have already been returned.
     private var consumedCount = 0
-    /// The next byte to look at, as an index into `bytes`.
+    /// The index in `bytes` of the next byte to scan.
     private var offset = 0
     private var place: Place = .code
     private var wordStart = 0
-    /// Where the statement starts; nil until something other than blanks and comments has come.
+    /// The start of the current statement. Nil while there have been only whitespace and comments.
     private var start: Int?
     private var batch = BatchProgress()
 
     package init() {}
 
-    /// Cuts a whole text; of what follows the last semicolon it only says what it is.
+    /// Splits a complete text. The text after the last semicolon is classified but not returned.
     package static func split(_ text: String) -> (pieces: [Piece], remainder: Remainder) {
         var splitter = StatementSplitter()
         splitter.append(text)
@@ -60,17 +59,17 @@ package struct StatementSplitter {
         bytes.append(contentsOf: text.utf8)
     }
 
-    /// Takes the next statement that its semicolon ends; nil when more text is needed.
+    /// Returns the next terminated statement, or nil if more input is needed.
     package mutating func next() -> Piece? {
         while offset < bytes.count {
-            // Two bytes decide about comments and dollars; the last byte alone must wait for its successor.
+            // Comment and `$$` delimiters have two bytes, so the last byte may have to wait for the next one.
             guard offset + 1 < bytes.count || !needsSuccessor(bytes[offset]) else { return nil }
             if let piece = step() { return piece }
         }
         return nil
     }
 
-    /// Takes what is left as a statement, for a text that ends without a semicolon; nil when there is nothing.
+    /// Returns the remaining text as a final statement without a semicolon, or nil if there is none.
     package mutating func takeRemainder() -> Piece? {
         guard let start = start ?? (offset < bytes.count ? offset : nil) else { return nil }
         var end = bytes.count
@@ -100,7 +99,7 @@ package struct StatementSplitter {
         }
     }
 
-    /// Looks at one byte, or at two that belong together; returns the statement that ends there.
+    /// Scans one byte or a two-byte delimiter, and returns the statement that ends there, if any.
     private mutating func step() -> Piece? {
         let byte = bytes[offset]
         let following: UInt8 = offset + 1 < bytes.count ? bytes[offset + 1] : 0
@@ -114,7 +113,7 @@ package struct StatementSplitter {
                 place = .code
             }
         case .string:
-            // A doubled quote ends the string and starts another: the same for a splitter.
+            // For splitting, a doubled quote is equivalent to ending one string and starting another.
             if byte == UInt8(ascii: "'") { place = .code }
             offset += 1
         case .quotedName:
@@ -169,7 +168,7 @@ package struct StatementSplitter {
         return nil
     }
 
-    /// Handles a semicolon: it ends a statement unless that is empty or a batch goes on.
+    /// Handles a semicolon, which ends the statement unless it is empty or a batch is still open.
     private mutating func endStatement() -> Piece? {
         let semicolon = offset
         offset += 1
@@ -178,7 +177,7 @@ package struct StatementSplitter {
         return take(start..<semicolon, consuming: offset)
     }
 
-    /// Drops what has been handed out, once that is most of what is held, so that every byte moves only a few times.
+    /// Discards consumed bytes once they fill half of the buffer, so that each byte is moved only a few times.
     private mutating func forgetConsumed() {
         guard consumedCount > 0, consumedCount * 2 >= bytes.count else { return }
         bytes.removeSubrange(..<consumedCount)
@@ -201,7 +200,7 @@ package struct StatementSplitter {
     }
 }
 
-/// Knows from the words of a statement whether it is a batch or a transaction that has not ended yet.
+/// Tracks from a statement's words whether it is an unfinished batch or transaction.
 private struct BatchProgress {
     private(set) var isOpen = false
     private var wordCount = 0
@@ -225,7 +224,7 @@ private struct BatchProgress {
         lastWordIsApply = spells("apply", word)
     }
 
-    /// A symbol between APPLY and BATCH means that they do not belong together.
+    /// APPLY and BATCH do not end a batch if a symbol separates them.
     mutating func sawSymbol(_ byte: UInt8) {
         if !Lexer.isLetter(byte) { (lastWordIsApply, lastWordIsCommit) = (false, false) }
     }

@@ -1,6 +1,6 @@
-/// A word the grammar knows; the raw value is its spelling in lower case.
+/// A CQL keyword. The raw value is its lowercase spelling.
 ///
-/// `table` and `tables` also stand for their old spellings `columnfamily` and `columnfamilies`.
+/// `table` and `tables` also represent the legacy spellings `columnfamily` and `columnfamilies`.
 enum Keyword: String, CaseIterable {
     // Reserved: never a name unless quoted.
     case add, allow, alter, and, apply, asc, authorize, batch, begin, by, create, delete, desc, describe, drop, entries
@@ -12,10 +12,10 @@ enum Keyword: String, CaseIterable {
     case ascii, bigint, blob, boolean, counter, date, decimal, double, duration, float, inet, int, smallint, text
     case time, timestamp, timeuuid, tinyint, uuid, varchar, varint
 
-    // Names of columns, but not of functions or types.
+    // Valid as column names, but not as function or type names.
     case cast, count, distinct, json, key, maxwritetime, ttl, writetime
 
-    // Names of anything.
+    // Valid as any name.
     case access, aggregate, aggregates, all, analyze, ann, `as`, between, called, check, cidrs, cluster, clustering,
         compact,
         contains
@@ -28,7 +28,7 @@ enum Keyword: String, CaseIterable {
     case sfunc, `static`, storage, stype
     case superuser, superusers, tables, trigger, tuple, type, types, unmask, unset, user, users, values, vector
 
-    /// Which names the word may stand for without quotes.
+    /// The kinds of names for which the keyword may be used without quotes.
     enum Use {
         case reserved
         case nativeType
@@ -53,7 +53,7 @@ enum Keyword: String, CaseIterable {
         }
     }
 
-    /// The name that error messages give to the word; tools compare these, so they follow Cassandra's.
+    /// The name in error messages. It matches Cassandra's, because tools compare these messages.
     var grammarName: String {
         switch self {
         case .table: "K_COLUMNFAMILY"

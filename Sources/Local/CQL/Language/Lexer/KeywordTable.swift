@@ -1,7 +1,7 @@
-/// Finds the keyword that a word spells, whatever the case of its letters.
+/// Looks up keywords, ignoring case.
 ///
-/// Hot: asked once per word of every statement that is parsed. Words are compared as two integers that hold their
-/// first 16 bytes in lower case; no keyword is longer.
+/// Hot: once per word of every parsed statement. A word is compared as two integers that hold its first 16 bytes in
+/// lowercase; no keyword is longer.
 struct KeywordTable {
     static let shared = KeywordTable()
     static let maximumByteCount = 16
@@ -10,7 +10,7 @@ struct KeywordTable {
     private static let oldSpellings: [(String, Keyword)] = [("columnfamily", .table), ("columnfamilies", .tables)]
 
     private var entries: [Entry] = []
-    /// An index into `entries` plus one; zero is empty. Collisions go to the next slot.
+    /// An index into `entries` plus one, or zero if empty. Collisions use linear probing.
     private var slots = [UInt8](repeating: 0, count: KeywordTable.slotCount)
 
     private struct Entry {

@@ -1,9 +1,9 @@
-/// The smallest piece of a statement that means something: a kind and the bytes it covers.
+/// A lexical token: its kind and its byte range in the statement.
 struct Lexeme {
     let kind: Kind
-    /// Set exactly when the kind is `keyword`.
+    /// Set if and only if the kind is `keyword`.
     let keyword: Keyword?
-    /// Whether the text differs from the bytes: a letter to fold, or a doubled quote.
+    /// Whether the content differs from the raw bytes because of case folding or a doubled quote.
     let needsRewriting: Bool
     let start: Int32
     let end: Int32
@@ -18,10 +18,10 @@ struct Lexeme {
         case equal, notEqual, less, lessOrEqual, greater, greaterOrEqual
         case plus, minus, asterisk, slash, percent, plusEqual, minusEqual
         case end
-        /// Bytes that no rule matches; nothing after them has been read.
+        /// Bytes that match no rule. Lexing stops here.
         case invalid
 
-        /// The name that error messages give to the kind; tools compare these, so they follow Cassandra's.
+        /// The name in error messages. It matches Cassandra's, because tools compare these messages.
         var grammarName: String {
             switch self {
             case .identifier, .keyword: "IDENT"
@@ -44,7 +44,7 @@ struct Lexeme {
             }
         }
 
-        /// How a kind that is always written the same way is written; empty for all others.
+        /// The text of a punctuation lexeme. Empty for other kinds.
         private var symbol: String {
             switch self {
             case .colon: ":"

@@ -1,6 +1,6 @@
 /// Integers, floats, blobs, UUIDs and durations: everything that starts with a digit, a minus sign or `P`.
 extension Lexer {
-    /// Reads a number, blob, UUID or duration; a digit is at the current offset, or a minus sign and then a digit.
+    /// Scans a number, blob, UUID or duration. The input must start with a digit, or a minus sign and a digit.
     mutating func scanNumber() {
         let start = offset
         if let end = uuidEnd(at: start) { return append(.uuid, to: end) }
@@ -28,7 +28,7 @@ extension Lexer {
         append(isFloat ? .float : .integer, to: end)
     }
 
-    /// Where a UUID that starts at `start` ends; nil when there is none.
+    /// Returns the end of the UUID at `start`, or nil if there is none.
     func uuidEnd(at start: Int) -> Int? {
         // The first dash alone rules out nearly every other word and number.
         guard byte(at: start + 8) == UInt8(ascii: "-") else { return nil }
@@ -45,7 +45,8 @@ extension Lexer {
         }
     }
 
-    /// Where an ISO 8601 duration whose `P` is at `start` ends; nil when there is none or a longer word.
+    /// Returns the end of the ISO 8601 duration whose `P` is at `start`, or nil if there is none or it is part of a
+    /// word.
     func periodEnd(at start: Int) -> Int? {
         let ends = [alternativePeriodEnd(at: start), designatedPeriodEnd(at: start)]
         guard let end = ends.compactMap({ $0 }).max(), !Lexer.isWordByte(byte(at: end)) else { return nil }
@@ -82,7 +83,7 @@ extension Lexer {
         return end > start && byte(at: end) == designator ? end + 1 : nil
     }
 
-    /// Where a duration such as `1h30m` ends; nil when no unit follows the first digits.
+    /// Returns the end of a duration such as `1h30m`, or nil if no unit follows the first digits.
     private func unitsEnd(at start: Int) -> Int? {
         var end: Int?
         var next = start
@@ -124,7 +125,7 @@ extension Lexer {
         return end
     }
 
-    /// Whether exactly this lower-case word stands at `start`, in letters of any case.
+    /// Whether the word at `start` equals this lowercase word, ignoring case.
     func spells(_ word: StaticString, at start: Int) -> Bool {
         var end = start
         for letter in word.description.utf8 {

@@ -1,7 +1,7 @@
-/// Cuts the UTF-8 text of a statement into lexemes, leaving out blanks and comments.
+/// Splits the UTF-8 text of a statement into lexemes, skipping whitespace and comments.
 ///
-/// Hot: reads every byte of every statement that is parsed. It makes no strings; a lexeme is a range of bytes. The
-/// result always ends with one lexeme of kind `end` or `invalid`.
+/// Hot: reads every byte of every parsed statement. It creates no strings; a lexeme is a byte range. The last lexeme
+/// always has the kind `end` or `invalid`.
 struct Lexer {
     let bytes: [UInt8]
     private(set) var lexemes: [Lexeme] = []
@@ -9,7 +9,7 @@ struct Lexer {
     private(set) var failure: LexicalFailure?
     private var position = 0
 
-    /// What was wrong with a byte, without the line and column.
+    /// A lexical error, without its line and column.
     struct LexicalFailure {
         let offset: Int
         let message: String
@@ -35,7 +35,7 @@ struct Lexer {
         offset < bytes.count ? bytes[offset] : 0
     }
 
-    /// Skips blanks and comments; false when a comment does not end.
+    /// Skips whitespace and comments. Returns false if a comment is unterminated.
     private mutating func skipHidden() -> Bool {
         while position < bytes.count {
             guard let end = Lexer.hiddenEnd(in: bytes, at: position) else { return true }
@@ -48,8 +48,8 @@ struct Lexer {
         return true
     }
 
-    /// Where the run of blanks or the comment that starts at `offset` ends; nil when neither starts there, and one past
-    /// the end of the text when a comment does not end.
+    /// Returns the end of the whitespace or comment at `offset`, or nil if there is neither. For an unterminated
+    /// comment, it returns one past the end of the text.
     static func hiddenEnd(in bytes: [UInt8], at offset: Int) -> Int? {
         var end = offset
         while end < bytes.count, isBlank(bytes[end]) { end += 1 }
@@ -131,7 +131,7 @@ struct Lexer {
         append(end == position + 2 ? .emptyQuotedName : .quotedName, rewriting: hasDoubledQuote, to: end)
     }
 
-    /// Where the text that starts with `quote` ends, and whether the quote occurs doubled in it.
+    /// Returns the end of the text that starts with `quote`, and whether it contains a doubled quote.
     private func quotedEnd(_ quote: UInt8) -> (end: Int, hasDoubledQuote: Bool)? {
         var end = position + 1
         var hasDoubledQuote = false
@@ -195,7 +195,7 @@ struct Lexer {
         position = end
     }
 
-    /// Where the next lexeme starts, for the parts of the lexer in other files.
+    /// The offset of the next lexeme, for extensions in other files.
     var offset: Int { position }
 
     private mutating func fail(at offset: Int, _ message: String) {
@@ -206,7 +206,7 @@ struct Lexer {
         "mismatched character '\(found ?? "<EOF>")' expecting '\(expected)'"
     }
 
-    /// The character that starts at `offset`, of which one is there; line ends are spelled out.
+    /// Returns the character at `offset`, with line breaks and tabs escaped.
     private func character(at offset: Int) -> String {
         let tail = bytes[offset..<min(offset + 4, bytes.count)]
         guard let scalar = String(decoding: tail, as: UTF8.self).unicodeScalars.first else { return "<EOF>" }

@@ -1,6 +1,6 @@
 /// BACKUP, RESTORE and related statements. Their words are not keywords, so they remain names everywhere else.
 extension StatementParser {
-    /// Reads a statement about backups, if one is next.
+    /// Parses a backup statement, if one is next.
     mutating func backupStatement() throws(CQLSyntaxError) -> BackupStatement? {
         guard isAt(.identifier) || isAt(.create) || isAt(.drop) || isAt(.list), let action = try backupAction() else {
             return nil

@@ -1,6 +1,6 @@
 import DataModel
 
-/// CHECK, of columns.
+/// CHECK constraints of columns.
 extension StatementParser {
     /// Reads `CHECK condition AND condition`, if it is there.
     mutating func checks() throws(CQLSyntaxError) -> [CheckDeclaration] {

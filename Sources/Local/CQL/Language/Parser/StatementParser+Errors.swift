@@ -1,33 +1,33 @@
-/// Messages in the shape that Cassandra's parser gives them, which tools match:
-/// `line 1:9 mismatched input 'FORM' expecting K_FROM (SELECT * [FORM]...)`.
+/// Formats errors like Cassandra's parser, because tools match on them: `line 1:9 mismatched input 'FORM' expecting
+/// K_FROM (SELECT * [FORM]...)`.
 extension StatementParser {
-    /// How many lexemes, blanks and comments before the offending one a message repeats.
+    /// The number of lexemes, whitespace runs and comments that a message shows before the offending lexeme.
     private static let shownLexemeCount = 10
-    /// A message cuts a longer lexeme, and longer text in front of it, here, in bytes.
+    /// A message truncates the offending lexeme, and the text before it, to this many bytes.
     private static let maximumShownByteCount = 1000
 
-    /// The error for a lexeme that none of several rules can start with.
+    /// The error for a lexeme that starts none of the possible rules.
     func noViableAlternative() -> CQLSyntaxError {
         failure("no viable alternative at input")
     }
 
-    /// The error for a lexeme where exactly one other would have done.
+    /// The error for a lexeme where one specific other lexeme was expected.
     func mismatch(expecting expected: String) -> CQLSyntaxError {
         failure("mismatched input", " expecting " + expected)
     }
 
-    /// The error for text that the grammar allows and the language does not; its message stands alone.
+    /// The error for text that is grammatical but invalid. The message has no position prefix or snippet.
     func refusal(_ message: String) -> CQLSyntaxError {
         let place = place(of: Int(current.start))
         return CQLSyntaxError(message: message, line: place.line, column: place.column)
     }
 
-    /// The error at the next lexeme: place, what is wrong, the lexeme, `suffix`, and the text around it.
+    /// The error at the current lexeme: position, problem, lexeme, `suffix` and a snippet of the surrounding text.
     func failure(_ problem: String, _ suffix: String = "") -> CQLSyntaxError {
         let secrets: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
         if isAt(.invalid), let lexicalFailure {
             let place = place(of: lexicalFailure.offset)
-            // The character that no rule matches may be one of a password.
+            // The invalid character may be part of a password.
             let isHidden: Bool = secrets != nil && !lexicalFailure.message.contains("<EOF>")
             let words: String =
                 isHidden ? "no viable alternative at character '\(StatementSecrets.mask)'" : lexicalFailure.message
@@ -56,12 +56,12 @@ extension StatementParser {
         return (line, decoded(lineStart..<min(offset, bytes.count)).utf16.count)
     }
 
-    /// The text around the next lexeme, with that lexeme in brackets.
+    /// Returns the text around the current lexeme, with that lexeme in brackets.
     private func snippet() -> String {
         let offending = Int(current.start)
         var start = max(snippetStart(), offending - StatementParser.maximumShownByteCount)
         while isContinuation(start) { start += 1 }
-        // The brackets enclose as many characters as the lexeme has without its quotes, from where it starts.
+        // The brackets start at the lexeme and enclose as many characters as it has without its quotes.
         var missing = displayText(current).unicodeScalars.count
         var highlightEnd = offending
         while highlightEnd < bytes.count, bytes[highlightEnd] != UInt8(ascii: "\n") {
@@ -79,14 +79,14 @@ extension StatementParser {
         return highlightEnd < endOfText ? text + "..." : text
     }
 
-    /// The text in front of the secrets of a definition of a role, which the next lexeme is behind or one of.
+    /// Returns the text before the secrets of a role definition, for an error at or after those secrets.
     private func snippet(hidingFrom secrets: Int) -> String {
         let start = min(max(snippetStart(), secrets - StatementParser.maximumShownByteCount), secrets)
         let text = decoded(start..<secrets).filter { $0 != "\n" && $0 != "\r\n" }
         return (start == 0 ? "" : "...") + text + (text.hasSuffix(" ") ? "" : " ") + StatementSecrets.mask
     }
 
-    /// Whether a byte is in the middle of a character.
+    /// Whether a byte is a UTF-8 continuation byte.
     private func isContinuation(_ offset: Int) -> Bool {
         offset < bytes.count && bytes[offset] & 0xC0 == 0x80
     }
@@ -115,7 +115,7 @@ extension StatementParser {
         return start
     }
 
-    /// What a message calls a lexeme: its text, a string or quoted name without the quotes.
+    /// Returns a lexeme's text for error messages, without the quotes of a string or quoted name.
     private func displayText(_ lexeme: Lexeme) -> String {
         switch lexeme.kind {
         case .end, .invalid: return "<EOF>"

@@ -36,7 +36,7 @@ extension StatementParser {
             function: function, ifExists: ifExists, argumentTypes: isAt(.leftParenthesis) ? try argumentTypes() : nil)
     }
 
-    /// Reads types in parentheses; there may be none.
+    /// Reads a possibly empty list of types in parentheses.
     mutating func argumentTypes() throws(CQLSyntaxError) -> [TypeName] {
         try expect(.leftParenthesis)
         return try commaSeparated(until: .rightParenthesis) { parser throws(CQLSyntaxError) in try parser.typeName() }

@@ -45,7 +45,7 @@ extension StatementParser {
             ifNotExists: ifNotExists, using: try usingClause())
     }
 
-    /// Reads USING, if it is next; what is written twice counts as written last.
+    /// Reads an optional USING clause. If an option is repeated, the last one wins.
     private mutating func usingClause() throws(CQLSyntaxError) -> UsingClause {
         guard accept(.using) else { return UsingClause() }
         var timeToLive: Term?
@@ -71,7 +71,7 @@ extension StatementParser {
         let using = try usingClause()
         try expect(.set)
         var assignments: [Assignment] = []
-        // Two changes of one column go together only if neither replaces the whole of it.
+        // A column may be assigned twice only if neither assignment replaces its entire value.
         var columns: [String: Bool] = [:]
         repeat {
             let assignment = try assignment()
@@ -140,14 +140,14 @@ extension StatementParser {
             }
             advance()
             let value = try term()
-            // It would be read as c - (a + b).
+            // `c - a + b` would be evaluated as `c - (a + b)`.
             if isInTransaction, !isAddition, case .operation(_, let sign, _) = value, sign == .add || sign == .subtract
             {
                 throw refusal("Put what is subtracted from \(column) in parentheses")
             }
             return isAddition ? .add(column: column, value: value) : .subtract(column: column, value: value)
         case .integer:
-            // In `c = c -3` the sign belongs to the number, so that nothing stands between the column and it.
+            // In `c = c -3` the sign is part of the number, so there is no operator lexeme.
             let text = decoded(current.range)
             guard isSame else {
                 let sign = text.utf8.first == UInt8(ascii: "-") ? "-" : "+"
@@ -219,7 +219,7 @@ extension StatementParser {
 }
 
 extension Statement {
-    /// A modification that stands on its own.
+    /// Wraps a standalone modification.
     package init(_ modification: Modification) {
         switch modification {
         case .insert(let statement): self = .insert(statement)

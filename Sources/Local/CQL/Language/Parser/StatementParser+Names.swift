@@ -4,7 +4,7 @@ extension StatementParser {
         String(decoding: bytes[range], as: UTF8.self)
     }
 
-    /// The text that a string or name stands for: without quotes, or in lower case when it has none.
+    /// Returns the content of a string or name: without its quotes, or lowercased if it is unquoted.
     func content(_ lexeme: Lexeme) -> String {
         var range = lexeme.range
         switch lexeme.kind {
@@ -18,7 +18,7 @@ extension StatementParser {
             var index = range.lowerBound
             while index < range.upperBound {
                 text.append(bytes[index])
-                // Inside the quotes, a quote always has its double behind it.
+                // A quote inside the quotes is always doubled.
                 index += bytes[index] == quote ? 2 : 1
             }
             return String(decoding: text, as: UTF8.self)
@@ -47,14 +47,14 @@ extension StatementParser {
         }
     }
 
-    /// Whether `name(` or `keyspace.name(` stands `distance` lexemes ahead.
+    /// Whether `name(` or `keyspace.name(` starts `distance` lexemes ahead.
     func startsFunctionCall(_ distance: Int = 0) -> Bool {
         if isFunctionName(peek(distance)), peek(distance + 1).kind == .leftParenthesis { return true }
         return isName(peek(distance)) && peek(distance + 1).kind == .dot && isFunctionName(peek(distance + 2))
             && peek(distance + 3).kind == .leftParenthesis
     }
 
-    /// Whether a column stands `distance` lexemes ahead, rather than the start of a function call.
+    /// Whether the lexeme `distance` ahead is a column rather than the start of a function call.
     func startsColumn(_ distance: Int) -> Bool {
         let lexeme = peek(distance)
         guard isName(lexeme) || lexeme.kind == .emptyQuotedName else { return false }
@@ -69,7 +69,7 @@ extension StatementParser {
         return content(lexeme)
     }
 
-    /// Reads the name of a column in a query; tables from the oldest times may have one without a name.
+    /// Reads a column name in a query. Legacy tables may have a column with an empty name.
     mutating func columnName() throws(CQLSyntaxError) -> String {
         if accept(.emptyQuotedName) { return "" }
         return try name()

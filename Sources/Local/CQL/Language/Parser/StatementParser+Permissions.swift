@@ -6,7 +6,7 @@ extension StatementParser {
         let isGrant = isAt(.grant)
         let preposition: Keyword = isGrant ? .to : .from
         advance()
-        // ALL, UNMASK, BACKUP and others may be names of roles too; only what follows tells.
+        // ALL, UNMASK, BACKUP and others are also valid role names, so only the next lexeme disambiguates.
         guard isAtPermissions, peek(1).keyword != preposition else {
             let role = try roleName()
             try expect(preposition)

@@ -9,7 +9,7 @@ extension StatementParser {
     }
 
     mutating func appendProperty(to properties: inout [Property]) throws(CQLSyntaxError) {
-        // Far more than exist. The check for duplicates is quadratic.
+        // The limit is far above the number of valid properties. It bounds the quadratic check for duplicates.
         guard properties.count < 1_000 else { throw refusal("A statement can have at most 1000 properties") }
         let property = try property()
         guard !properties.contains(where: { $0.name == property.name }) else {
@@ -49,7 +49,7 @@ extension StatementParser {
 }
 
 extension Term {
-    /// The constant this is, if it may stand in a property.
+    /// The literal, if this term is valid in a property.
     fileprivate var propertyConstant: Literal? {
         guard case .literal(let literal) = self, literal != .null else { return nil }
         return literal

@@ -1,4 +1,4 @@
-/// Roles and the older users.
+/// Roles and legacy users.
 extension StatementParser {
     mutating func roleName() throws(CQLSyntaxError) -> String {
         try refuseBindMarker(of: "role")
@@ -6,7 +6,7 @@ extension StatementParser {
         return try name()
     }
 
-    /// Reads the name of a user, whose case counts even without quotes.
+    /// Reads a user name, which is case-sensitive even without quotes.
     mutating func userName() throws(CQLSyntaxError) -> String {
         switch current.kind {
         case .string, .dollarString: return try stringText()

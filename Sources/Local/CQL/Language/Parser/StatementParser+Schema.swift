@@ -7,7 +7,7 @@ extension StatementParser {
         try expect(.leftParenthesis)
         var fields: [FieldDeclaration] = [try fieldDeclaration()]
         while accept(.comma) {
-            // A comma may follow the last one.
+            // Trailing commas are allowed.
             if isAt(.comma) || isAt(.rightParenthesis) { continue }
             fields.append(try fieldDeclaration())
         }

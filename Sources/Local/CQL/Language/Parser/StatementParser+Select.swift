@@ -45,8 +45,8 @@ extension StatementParser {
         var selection: Selection = .all
     }
 
-    /// Reads up to and including FROM. JSON and DISTINCT may also be columns, as in `SELECT json, distinct FROM t`:
-    /// they are taken as words of the language first, and as columns when that leads nowhere.
+    /// Reads up to and including FROM. JSON and DISTINCT may also be columns, as in `SELECT json, distinct FROM t`.
+    /// They are tried as keywords first, and as columns if that fails.
     private mutating func selectHead() throws(CQLSyntaxError) -> SelectHead {
         let readings: [(isJSON: Bool, isDistinct: Bool)] = [(true, true), (true, false), (false, true), (false, false)]
         let start = checkpoint
@@ -57,7 +57,7 @@ extension StatementParser {
             do throws(CQLSyntaxError) {
                 return try selectHead(isJSON: reading.isJSON, isDistinct: reading.isDistinct)
             } catch {
-                // The reading that got furthest is most likely the one that was meant.
+                // Report the error of the alternative that got furthest, which is most likely the intended one.
                 if furthest.map({ $0.position < position }) ?? true { furthest = (position, error) }
                 restore(start)
             }

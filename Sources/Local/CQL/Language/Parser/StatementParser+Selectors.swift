@@ -1,4 +1,4 @@
-/// Expressions of a SELECT: like terms, and also columns and what is in them.
+/// Selectors: like terms, but they may also refer to columns and their parts.
 extension StatementParser {
     mutating func selector() throws(CQLSyntaxError) -> Selector {
         try descend()
@@ -137,7 +137,8 @@ extension StatementParser {
         return .tuple(elements)
     }
 
-    /// Whether what follows `(name)` makes the name a type. AS does not, though a column may be called that.
+    /// Whether the next lexeme makes the preceding `(name)` a type hint. AS does not, although it is a valid column
+    /// name.
     private var startsHintedSelector: Bool {
         switch current.kind {
         case .leftParenthesis, .leftBracket, .leftBrace, .questionMark, .colon: return true

@@ -1,4 +1,4 @@
-/// The first words of a statement decide which rule reads the rest.
+/// Dispatches on the first keywords of a statement.
 extension StatementParser {
     mutating func statement() throws(CQLSyntaxError) -> Statement {
         if let backup = try backupStatement() { return .backup(backup) }
@@ -14,7 +14,7 @@ extension StatementParser {
             return .use(keyspace: try keyspaceName())
         case .truncate:
             advance()
-            // `TRUNCATE table` alone cannot be a name: TABLE is reserved.
+            // TABLE is reserved, so it cannot be the table's name.
             _ = accept(.table)
             return .truncate(try tableName(), timeout: try usingTimeout())
         case .create:

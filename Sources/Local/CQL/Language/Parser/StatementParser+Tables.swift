@@ -24,7 +24,7 @@ extension StatementParser {
         var primaryKeys: [PrimaryKeyDeclaration] = []
         try columnOrPrimaryKey(&columns, &primaryKeys)
         while accept(.comma) {
-            // A comma may follow the last one.
+            // Trailing commas are allowed.
             if isAt(.comma) || isAt(.rightParenthesis) { continue }
             try columnOrPrimaryKey(&columns, &primaryKeys)
         }
@@ -96,7 +96,7 @@ extension StatementParser {
         var isCompactStorage = false
     }
 
-    /// Reads the WITH of a table or view, if there is one.
+    /// Reads the optional WITH clause of a table or view.
     mutating func tableOptions() throws(CQLSyntaxError) -> TableOptions {
         var options = TableOptions()
         guard accept(.with) else { return options }

@@ -6,7 +6,7 @@ extension StatementParser {
         try descend()
         var left = try multiplication()
         while isAt(.plus) || isAt(.minus) {
-            // In `SET c = [1] + c` the column is no term; the rule for assignments reads it.
+            // In `SET c = [1] + c` the column is not a term. The assignment rule reads it.
             if isAt(.plus), startsColumn(1) { break }
             let sign: ArithmeticOperator = isAt(.plus) ? .add : .subtract
             try extendChain()
@@ -74,7 +74,7 @@ extension StatementParser {
         return .cast(value, to: type)
     }
 
-    /// Reads a constant; nil, without having moved, when none is next.
+    /// Reads a literal. Returns nil without advancing if there is none.
     mutating func acceptLiteral() -> Literal? {
         let lexeme = current
         let literal: Literal
@@ -103,7 +103,7 @@ extension StatementParser {
         return literal
     }
 
-    /// Reads a set, a map or a user-defined type; the key of the first entry tells the last two apart.
+    /// Reads a set, map or user-defined type literal. The first key distinguishes the last two.
     private mutating func braceLiteral() throws(CQLSyntaxError) -> Term {
         if isName(peek(1)), peek(2).kind == .colon { return try userTypeLiteral() }
         advance()
@@ -156,7 +156,7 @@ extension StatementParser {
         return elements
     }
 
-    /// Reads a type in parentheses; nil, without having moved, when something else is in them.
+    /// Reads a type in parentheses. Returns nil without advancing if they contain something else.
     mutating func acceptHint() -> (name: TypeName, start: Checkpoint)? {
         let start = checkpoint
         let inner = peek(1)
@@ -164,7 +164,7 @@ extension StatementParser {
             return nil
         }
         advance()
-        // The error says only that this is no type: then it is an expression, whose errors count.
+        // Ignore the error: if this is not a type, it is parsed as an expression, which reports its own errors.
         guard let type = try? typeName(), accept(.rightParenthesis) else {
             restore(start)
             return nil
@@ -185,7 +185,7 @@ extension StatementParser {
         }
     }
 
-    /// Whether a constant is next that is no word.
+    /// Whether the next lexeme is a literal other than a keyword.
     var startsLiteral: Bool {
         switch current.kind {
         case .string, .dollarString, .integer, .float, .boolean, .duration, .blob, .uuid, .negativeNaN,

@@ -1,4 +1,4 @@
-/// USING TIMEOUT, ScyllaDB's extension of CQL. TIMEOUT is no keyword, so it remains a name everywhere else.
+/// USING TIMEOUT, a ScyllaDB extension of CQL. TIMEOUT is not a keyword, so it remains a valid name.
 extension StatementParser {
     /// Reads `USING TIMEOUT value`, if it is next.
     mutating func usingTimeout() throws(CQLSyntaxError) -> Term? {

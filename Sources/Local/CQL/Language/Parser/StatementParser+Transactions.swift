@@ -29,7 +29,7 @@ extension StatementParser {
         return TransactionStatement(id: id, timeout: timeout, variables: variables, answer: answer, branches: branches)
     }
 
-    /// Whether `row.column` stands `distance` lexemes ahead.
+    /// Whether `row.column` starts `distance` lexemes ahead.
     func startsRowReference(_ distance: Int = 0) -> Bool {
         isInTransaction && isName(peek(distance)) && peek(distance + 1).kind == .dot && isName(peek(distance + 2))
             && !startsFunctionCall(distance)

@@ -1,6 +1,6 @@
-/// Types as they are spelled.
+/// Type names.
 extension StatementParser {
-    /// Names that are kept free for types to come.
+    /// Names reserved for future types.
     static let reservedTypeNames: [String] = [
         "byte", "complex", "enum", "date", "interval", "macaddr", "bitstring",
     ]
@@ -24,7 +24,7 @@ extension StatementParser {
         return .userDefined(try userTypeName())
     }
 
-    /// Reads a type with parameters; nil, without having moved, when no such type is next.
+    /// Reads a parameterized type. Returns nil without advancing if there is none.
     private mutating func parametrisedType() throws(CQLSyntaxError) -> TypeName? {
         let keyword = current.keyword
         guard [.list, .set, .map, .tuple, .vector, .frozen].contains(keyword) else { return nil }
@@ -69,7 +69,7 @@ extension StatementParser {
         return type
     }
 
-    /// Reads the name of a user-defined type, which may be no scalar type.
+    /// Reads the name of a user-defined type, which must not be the name of a scalar type.
     mutating func userTypeName() throws(CQLSyntaxError) -> QualifiedName {
         var keyspace: String?
         if isName(current), peek(1).kind == .dot {

@@ -102,7 +102,7 @@ extension StatementParser {
         return .between(lower, try term())
     }
 
-    /// Reads what may follow several columns in parentheses: their values are tuples or bind markers.
+    /// Reads the predicate after a tuple of columns. Its operands are tuples or bind markers.
     private mutating func tuplePredicate() throws(CQLSyntaxError) -> Predicate {
         if accept(.between) {
             let lower = try tupleOrMarker()
@@ -156,7 +156,7 @@ extension StatementParser {
         }
     }
 
-    /// Reads the IF of an UPDATE or DELETE, if there is one.
+    /// Reads the optional IF clause of an UPDATE or DELETE.
     mutating func conditionClause() throws(CQLSyntaxError) -> ConditionClause {
         guard accept(.if) else { return .none }
         if isAt(.exists), !continuesCondition(peek(1)) {
@@ -166,7 +166,7 @@ extension StatementParser {
         return .columns(try andSeparated { parser throws(CQLSyntaxError) in try parser.condition() })
     }
 
-    /// Whether a lexeme behind EXISTS makes that a column.
+    /// Whether this lexeme after EXISTS makes EXISTS a column name.
     private func continuesCondition(_ lexeme: Lexeme) -> Bool {
         if lexeme.kind == .leftBracket || lexeme.kind == .dot || comparisonOperator(lexeme.kind) != nil { return true }
         return lexeme.keyword == .in || lexeme.keyword == .contains

@@ -1,7 +1,7 @@
-/// A place in a list of lexemes, and the rules of the grammar as methods that move it.
+/// A recursive-descent parser: a position in a list of lexemes, and a method for each grammar rule.
 ///
-/// Every method that reads something either moves past it or throws. The rules live in the files beside this one, one
-/// family of statements each.
+/// Every rule either consumes its input or throws. The rules are in the extensions, one file for each family of
+/// statements.
 struct StatementParser {
     let bytes: [UInt8]
     let lexemes: [Lexeme]
@@ -23,12 +23,12 @@ struct StatementParser {
         self.lexicalFailure = lexer.failure
     }
 
-    /// The lexeme that is next; the last one, which ends the text, is never passed.
+    /// The next unconsumed lexeme. The parser never advances past the final one.
     var current: Lexeme {
         @inline(__always) get { lexemes[position] }
     }
 
-    /// The lexeme `distance` places further on, or the last one.
+    /// Returns the lexeme `distance` positions ahead, or the final one.
     @inline(__always)
     func peek(_ distance: Int) -> Lexeme {
         lexemes[min(position + distance, lexemes.count - 1)]
@@ -45,26 +45,26 @@ struct StatementParser {
     @inline(__always)
     func isAt(_ keyword: Keyword) -> Bool { current.keyword == keyword }
 
-    /// Whether the next two lexemes are these words.
+    /// Whether the next two lexemes are these keywords.
     func isAt(_ first: Keyword, _ second: Keyword) -> Bool {
         current.keyword == first && peek(1).keyword == second
     }
 
-    /// Moves past a symbol if it is next.
+    /// Consumes a symbol if it is next.
     mutating func accept(_ kind: Lexeme.Kind) -> Bool {
         guard current.kind == kind else { return false }
         advance()
         return true
     }
 
-    /// Moves past a word if it is next.
+    /// Consumes a keyword if it is next.
     mutating func accept(_ keyword: Keyword) -> Bool {
         guard current.keyword == keyword else { return false }
         advance()
         return true
     }
 
-    /// Moves past two words if both are next.
+    /// Consumes two keywords if both are next.
     mutating func accept(_ first: Keyword, _ second: Keyword) -> Bool {
         guard isAt(first, second) else { return false }
         advance()
@@ -82,7 +82,7 @@ struct StatementParser {
         advance()
     }
 
-    /// Moves past the words if all of them are next, unquoted.
+    /// Consumes the words if all of them are next and unquoted.
     mutating func accept(words: String...) -> Bool {
         guard words.indices.allSatisfy({ decoded(peek($0).range).lowercased() == words[$0] }) else { return false }
         for _ in words { advance() }
@@ -104,7 +104,7 @@ struct StatementParser {
 
     mutating func leave() { depth -= 1 }
 
-    /// Counts one more operator, field or element of an expression: a long chain makes as deep a tree as nesting does.
+    /// Counts an operator, field or element of an expression. A long chain deepens the tree just as nesting does.
     mutating func extendChain() throws(CQLSyntaxError) {
         chainLength += 1
         guard chainLength <= CQLParser.maximumChainLength else {
@@ -112,7 +112,7 @@ struct StatementParser {
         }
     }
 
-    /// A place to come back to when a reading turns out to be wrong.
+    /// A position to backtrack to.
     struct Checkpoint {
         fileprivate let position: Int
         fileprivate let depth: Int
@@ -132,7 +132,7 @@ struct StatementParser {
         bindMarkers.removeLast(bindMarkers.count - checkpoint.bindMarkerCount)
     }
 
-    /// Reads one or more elements with commas between them.
+    /// Reads one or more comma-separated elements.
     mutating func commaSeparated<Element>(
         _ element: (inout StatementParser) throws(CQLSyntaxError) -> Element
     ) throws(CQLSyntaxError) -> [Element] {
@@ -141,7 +141,7 @@ struct StatementParser {
         return elements
     }
 
-    /// Reads any number of elements with commas between them, up to and including `end`.
+    /// Reads zero or more comma-separated elements, followed by `end`.
     mutating func commaSeparated<Element>(
         until end: Lexeme.Kind, _ element: (inout StatementParser) throws(CQLSyntaxError) -> Element
     ) throws(CQLSyntaxError) -> [Element] {
@@ -151,7 +151,7 @@ struct StatementParser {
         return elements
     }
 
-    /// Reads one or more elements with AND between them.
+    /// Reads one or more elements separated by AND.
     mutating func andSeparated<Element>(
         _ element: (inout StatementParser) throws(CQLSyntaxError) -> Element
     ) throws(CQLSyntaxError) -> [Element] {

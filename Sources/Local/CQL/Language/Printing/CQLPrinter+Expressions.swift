@@ -14,7 +14,7 @@ extension CQLPrinter {
         }
     }
 
-    /// A name of a type; unquoted keywords, and words kept for later types, would read as something else.
+    /// Prints a type name, quoting keywords and reserved type names, which would otherwise parse differently.
     func userType(_ name: QualifiedName) -> String {
         var last = nameQuotedAsKeyword(name.name)
         if quotesNames, StatementParser.reservedTypeNames.contains(name.name) { last = Identifier.quoted(name.name) }
@@ -57,7 +57,7 @@ extension CQLPrinter {
 
     func terms(_ terms: [Term]) -> String { list(terms, term) }
 
-    /// The blank keeps `- 5`, a negation, apart from the constant `-5`, and two signs from being a comment.
+    /// The space distinguishes the negation `- 5` from the literal `-5`, and keeps two signs from starting a comment.
     private var minus: String { quotesNames ? "- " : "-" }
 
     private func operand(_ term: Term, of sign: ArithmeticOperator, isRight: Bool) -> String {
@@ -109,7 +109,7 @@ extension CQLPrinter {
 
     private func selectors(_ selectors: [Selector]) -> String { list(selectors, selector) }
 
-    /// Some words that are not reserved mean something at the start of a selection or behind a type.
+    /// Some unreserved keywords have a meaning at the start of a selection or after a type, so they are quoted.
     private func selectedColumn(_ column: String) -> String {
         ["json", "distinct", "as"].contains(column) ? nameQuotedAsKeyword(column) : name(column)
     }
@@ -130,7 +130,7 @@ extension CQLPrinter {
 }
 
 extension ArithmeticOperator {
-    /// Stronger operators take their operands first.
+    /// The precedence. Higher values bind more tightly.
     fileprivate var bindingStrength: Int {
         switch self {
         case .add, .subtract: 1

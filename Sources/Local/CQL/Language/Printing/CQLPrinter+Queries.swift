@@ -109,7 +109,7 @@ extension CQLPrinter {
             if case .bindMarker(let reference) = value { marker = reference.index }
             parts.append((word + term(value), marker))
         }
-        // Bind markers keep their numbers only in the order in which they were written.
+        // Print bind markers in their original order, so that they keep their indexes.
         let markers: [Int] = parts.map(\.marker).filter { $0 >= 0 }
         if markers != markers.sorted() { parts.sort { $0.marker < $1.marker } }
         return parts.isEmpty ? "" : " USING " + joined(parts.map(\.text), " AND ") { $0 }

@@ -31,7 +31,7 @@ extension CQLPrinter {
             case .hashedPassword(let hash): text += " WITH HASHED PASSWORD " + string(hash)
             case .generatedPassword: text += " WITH GENERATED PASSWORD"
             case .superuser(let isSuperuser): text += isSuperuser ? " SUPERUSER" : " NOSUPERUSER"
-            default: break  // the grammar of users has no other options
+            default: break  // the USER grammar has no other options
             }
         }
         return text

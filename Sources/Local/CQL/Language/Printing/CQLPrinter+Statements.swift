@@ -1,4 +1,4 @@
-/// One method per kind of statement, chosen here.
+/// Dispatches on the kind of statement.
 extension CQLPrinter {
     func statement(_ statement: Statement) -> String {
         switch statement {

@@ -5,7 +5,7 @@ extension CQLPrinter {
             statement.id.map { "ID " + term($0) }, statement.timeout.map { "TIMEOUT " + term($0) },
         ]
         .compactMap(\.self)
-        // Bind markers keep their numbers only in the order in which they were written.
+        // Print bind markers in their original order, so that they keep their indexes.
         if case .bindMarker(let marker)? = statement.timeout, marker.index == 0 { options.reverse() }
         var text: String =
             "BEGIN TRANSACTION " + (options.isEmpty ? "" : "USING \(options.joined(separator: " AND ")) ")

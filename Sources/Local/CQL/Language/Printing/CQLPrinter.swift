@@ -1,16 +1,16 @@
-/// Writes statements and their parts as text.
+/// Prints statements and their parts as CQL text.
 struct CQLPrinter {
     static let forReading = CQLPrinter(quotesNames: true)
     static let forResultNames = CQLPrinter(quotesNames: false)
 
-    /// Whether the text is to be parsed again; names of result columns are only for people.
+    /// Whether the text must parse again. Result column names are only displayed, so they are not quoted.
     let quotesNames: Bool
 
     func name(_ name: String) -> String {
         quotesNames ? Identifier.quotedIfNeeded(name) : name
     }
 
-    /// A name where even a word that is not reserved would read as something else.
+    /// Prints a name in a position where even an unreserved keyword must be quoted.
     func nameQuotedAsKeyword(_ name: String) -> String {
         guard quotesNames else { return name }
         return Keyword(rawValue: name) == nil ? Identifier.quotedIfNeeded(name) : Identifier.quoted(name)

@@ -9,12 +9,12 @@ extension Term {
 }
 
 extension Literal {
-    /// The constant as a statement spells it.
+    /// The literal as CQL text.
     package var cqlText: String { CQLPrinter.forReading.literal(self) }
 }
 
 extension TypeName {
-    /// The type as a statement spells it.
+    /// The type as CQL text.
     package var cqlText: String { CQLPrinter.forReading.type(self) }
 }
 
@@ -22,8 +22,8 @@ extension Selector {
     /// The selector as text that parses to an equal selector.
     package var cqlText: String { CQLPrinter.forReading.selector(self) }
 
-    /// What a result calls a column without an alias: names stand without quotes, and functions as they were written,
-    /// without the keyspace that they may turn out to live in.
+    /// The result column name if there is no alias. Names are unquoted, and functions appear as written, without the
+    /// keyspace that they resolve to.
     package var resultName: String { CQLPrinter.forResultNames.selector(self) }
 }
 
@@ -32,7 +32,7 @@ extension Relation {
 }
 
 extension WhereClause {
-    /// What stands after WHERE.
+    /// The text after WHERE.
     package var cqlText: String { CQLPrinter.forReading.relations(self) }
 }
 

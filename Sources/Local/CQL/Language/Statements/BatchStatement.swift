@@ -1,4 +1,4 @@
-/// BEGIN BATCH … APPLY BATCH. Bind markers are numbered through all its statements.
+/// BEGIN BATCH … APPLY BATCH. Bind markers are numbered across all its statements.
 package struct BatchStatement: Hashable, Sendable {
     package let kind: Kind
     package let using: UsingClause
@@ -11,7 +11,7 @@ package struct BatchStatement: Hashable, Sendable {
     }
 }
 
-/// A statement that may stand in a batch.
+/// A statement that is allowed in a batch.
 package enum Modification: Hashable, Sendable {
     case insert(InsertStatement)
     case insertJSON(InsertJSONStatement)

@@ -1,6 +1,6 @@
 /// DELETE.
 package struct DeleteStatement: Hashable, Sendable {
-    /// What is deleted; empty for whole rows or partitions.
+    /// The columns or elements to delete. Empty when deleting entire rows or partitions.
     package let deletions: [DeletionTarget]
     package let table: QualifiedName
     /// USING TIMESTAMP: an integer literal or a bind marker.

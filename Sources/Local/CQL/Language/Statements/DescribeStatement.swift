@@ -5,10 +5,10 @@ package struct DescribeStatement: Hashable, Sendable {
 
     package enum Target: Hashable, Sendable {
         case cluster
-        /// `full` includes the keyspaces of the system.
+        /// `full` includes the system keyspaces.
         case schema(full: Bool)
         case keyspaces
-        /// Without a name: the keyspace of the session. `only` leaves out what is in the keyspace.
+        /// A nil name means the session's keyspace. `only` omits the keyspace's contents.
         case keyspace(String?, only: Bool)
         case tables
         case table(QualifiedName)

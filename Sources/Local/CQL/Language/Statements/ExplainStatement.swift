@@ -1,7 +1,7 @@
-/// How a SELECT is carried out.
+/// EXPLAIN, which shows the execution plan of a SELECT.
 package struct ExplainStatement: Hashable, Sendable {
     package let select: SelectStatement
-    /// Whether it is carried out, to see what that takes (`EXPLAIN ANALYZE`).
+    /// Whether the query is also executed and measured (`EXPLAIN ANALYZE`).
     package let isCarriedOut: Bool
 
     package init(select: SelectStatement, isCarriedOut: Bool) {

@@ -16,7 +16,7 @@ package struct CreateFunctionStatement: Hashable, Sendable {
 package struct DropFunctionStatement: Hashable, Sendable {
     package let function: QualifiedName
     package let ifExists: Bool
-    /// Nil when no list was written: then the name alone must be enough.
+    /// Nil if there is no argument list, in which case the name must be unambiguous.
     package let argumentTypes: [TypeName]?
 }
 

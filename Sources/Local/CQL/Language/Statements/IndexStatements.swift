@@ -1,6 +1,6 @@
 /// CREATE INDEX.
 package struct CreateIndexStatement: Hashable, Sendable {
-    /// Nil when the server is to find a name.
+    /// Nil if the server should generate a name.
     package let name: String?
     package let table: QualifiedName
     package let ifNotExists: Bool
@@ -11,13 +11,13 @@ package struct CreateIndexStatement: Hashable, Sendable {
     package let properties: [Property]
 }
 
-/// What an index holds of a column.
+/// An index target: a column and the part of it that is indexed.
 package struct IndexedColumn: Hashable, Sendable {
     package let column: String
     package let part: Part
 
     package enum Part: String, Hashable, Sendable, CaseIterable {
-        /// The column without any function around it.
+        /// A plain column, without `KEYS`, `VALUES`, `ENTRIES` or `FULL`.
         case simple = ""
         case values, keys, entries, full
     }

@@ -2,7 +2,7 @@
 package struct InsertStatement: Hashable, Sendable {
     package let table: QualifiedName
     package let columns: [String]
-    /// May differ in number from `columns`: the parser knows no arity.
+    /// The parser does not check that the count matches `columns`.
     package let values: [Term]
     package let ifNotExists: Bool
     package let using: UsingClause
@@ -13,7 +13,7 @@ package struct InsertJSONStatement: Hashable, Sendable {
     package let table: QualifiedName
     /// A string literal or a bind marker.
     package let value: Term
-    /// DEFAULT UNSET: columns that the document leaves out keep their values. Without it they become null.
+    /// DEFAULT UNSET: columns omitted from the document keep their values. Otherwise they become null.
     package let leavesMissingColumnsUnset: Bool
     package let ifNotExists: Bool
     package let using: UsingClause

@@ -1,8 +1,8 @@
 package import Primitives
 
-/// A constant as written; numbers stay text because only the column's type says how to read them.
+/// A literal as written. Numbers remain text, because their interpretation depends on the column's type.
 package enum Literal: Hashable, Sendable {
-    /// The text between the quotes, with doubled quotes made single.
+    /// The text between the quotes, with doubled quotes unescaped.
     case string(String)
     /// An optional minus sign and digits.
     case integer(String)
@@ -12,9 +12,9 @@ package enum Literal: Hashable, Sendable {
     case uuid(UUID)
     /// The digits after `0x`, as written; there may be an odd number of them.
     case blob(hexadecimal: String)
-    /// A duration in any of its spellings.
+    /// A duration in any of its formats.
     case duration(String)
-    /// Not a number; its sign means nothing and is dropped.
+    /// NaN. Its sign is dropped.
     case notANumber
     case infinity
     case negativeInfinity
@@ -22,7 +22,7 @@ package enum Literal: Hashable, Sendable {
 }
 
 extension Literal {
-    /// The constant without quotes, as options of tables and roles read it.
+    /// The literal without quotes, as used in table and role options.
     package var rawText: String {
         switch self {
         case .string(let text), .integer(let text), .float(let text), .duration(let text): text
@@ -36,7 +36,7 @@ extension Literal {
         }
     }
 
-    /// The bytes of a blob; nil for another kind of constant and for an odd number of digits.
+    /// The bytes of a blob. Nil for other literals and for an odd number of digits.
     package var blobBytes: [UInt8]? {
         guard case .blob(let digits) = self, digits.utf8.count.isMultiple(of: 2) else { return nil }
         var bytes: [UInt8] = []

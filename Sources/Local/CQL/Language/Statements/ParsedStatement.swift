@@ -1,4 +1,4 @@
-/// A statement together with its text and the places where values will be bound.
+/// A statement with its text and its bind markers.
 package struct ParsedStatement: Hashable, Sendable {
     package let statement: Statement
     /// In order of appearance; `BindMarkerReference.index` points here.
@@ -7,10 +7,10 @@ package struct ParsedStatement: Hashable, Sendable {
     package let text: String
 }
 
-/// One `?` or `:name` of a statement.
+/// A `?` or `:name` in a statement.
 package struct BindMarker: Hashable, Sendable {
     /// Nil for `?`. The same name may be used by several markers.
     package let name: String?
-    /// Where the marker starts in the UTF-8 text, in bytes.
+    /// The byte offset of the marker in the UTF-8 text.
     package let position: Int
 }

@@ -20,7 +20,7 @@ package enum PermissionSelection: Hashable, Sendable {
     case some([Permission])
 }
 
-/// What a right is about.
+/// The resource of a permission statement.
 package enum Resource: Hashable, Sendable {
     case allKeyspaces
     case keyspace(String)
@@ -33,6 +33,6 @@ package enum Resource: Hashable, Sendable {
     case function(QualifiedName, argumentTypes: [TypeName])
     case allManagementBeans
     case managementBean(String)
-    /// The beans that match a pattern.
+    /// The MBeans that match a pattern.
     case managementBeans(String)
 }

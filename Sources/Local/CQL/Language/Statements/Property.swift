@@ -10,12 +10,12 @@ package struct Property: Hashable, Sendable {
 
     package enum Value: Hashable, Sendable {
         case literal(Literal)
-        /// A bare word that is not reserved, such as `all`; in lower case.
+        /// An unquoted, unreserved keyword such as `all`, in lowercase.
         case word(String)
         case map([Entry])
     }
 
-    /// One entry of a map; keys differ in their raw text, and neither side is null.
+    /// One entry of a map. Keys are unique by raw text, and neither key nor value is null.
     package struct Entry: Hashable, Sendable {
         package let key: Literal
         package let value: Literal

@@ -1,8 +1,8 @@
-/// The name of a table, type, index, view, function or aggregate, with the keyspace it was written with.
+/// The name of a table, type, index, view, function or aggregate, with an optional keyspace.
 ///
-/// Both parts are already folded: an unquoted name is in lower case, a quoted one is as written, without its quotes.
+/// Both parts are normalized: an unquoted name is lowercased, and a quoted one has its quotes removed.
 package struct QualifiedName: Hashable, Sendable {
-    /// The keyspace in front of the dot; nil when the statement leaves it to the session.
+    /// Nil if the statement uses the session's keyspace.
     package let keyspace: String?
     package let name: String
 

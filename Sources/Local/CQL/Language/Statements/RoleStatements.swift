@@ -3,7 +3,7 @@ package struct RoleDefinitionStatement: Hashable, Sendable {
     package let role: String
     /// IF NOT EXISTS when creating, IF EXISTS when altering.
     package let isConditional: Bool
-    /// In the order written. CREATE USER implies nothing here: that it may log in is for its reader to know.
+    /// In the order written. The LOGIN implied by CREATE USER is not included; the caller must add it.
     package let options: [RoleOption]
 }
 
@@ -20,7 +20,7 @@ package enum RoleOption: Hashable, Sendable {
     case accessFromAllCIDRs
     case accessFromCIDRs([String])
 
-    /// As errors name it.
+    /// The name in error messages.
     package var propertyName: String {
         switch self {
         case .password: "PASSWORD"
@@ -44,7 +44,7 @@ package struct DropRoleStatement: Hashable, Sendable {
 /// GRANT role TO role, or REVOKE role FROM role.
 package struct RoleMembershipStatement: Hashable, Sendable {
     package let role: String
-    /// The role that gains or loses the other.
+    /// The role that gains or loses membership in `role`.
     package let member: String
 }
 

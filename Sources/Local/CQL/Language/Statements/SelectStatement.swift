@@ -18,14 +18,14 @@ package struct SelectStatement: Hashable, Sendable {
     package var readsChanges: Bool = false
 }
 
-/// What a SELECT or a view takes from a table.
+/// The columns that a SELECT or a view selects.
 package enum Selection: Hashable, Sendable {
     /// `*`.
     case all
     case items([SelectedItem])
 }
 
-/// One expression of a selection and the name after AS.
+/// One selector and its optional alias.
 package struct SelectedItem: Hashable, Sendable {
     package let selector: Selector
     package let alias: String?
@@ -39,7 +39,7 @@ package struct SelectedItem: Hashable, Sendable {
 /// One item of ORDER BY.
 package struct Ordering: Hashable, Sendable {
     package let column: String
-    /// The vector after ANN OF; nil for an order by clustering.
+    /// The vector after ANN OF. Nil when ordering by a clustering column.
     package let nearestTo: Term?
     /// The text after BM25 OF.
     package let rankedBy: Term?

@@ -1,11 +1,11 @@
-/// An expression in the list of a SELECT or in its GROUP BY.
+/// An expression in the selection or GROUP BY clause of a SELECT.
 package indirect enum Selector: Hashable, Sendable {
     case column(String)
     case literal(Literal)
     case bindMarker(BindMarkerReference)
     /// `count(*)`.
     case countRows
-    /// A function; `count(1)` is one too.
+    /// A function call, including `count(1)`.
     case call(QualifiedName, [Selector])
     /// `writetime(…)`, `maxwritetime(…)` or `ttl(…)` of a column, element, slice or field.
     case cellAttribute(CellAttribute, Selector)
@@ -20,11 +20,11 @@ package indirect enum Selector: Hashable, Sendable {
     case slice(Selector, from: Term?, to: Term?)
     /// `[a, b]`: a list or a vector.
     case list([Selector])
-    /// `{a, b}`; without elements it may as well be an empty map.
+    /// `{a, b}`. If empty, it may also be an empty map.
     case set([Selector])
-    /// `{a: b}`; where every key is a bare name it may as well be a literal of a user-defined type.
+    /// `{a: b}`. If every key is a bare name, it may also be a user-defined type literal.
     case map([SelectorEntry])
-    /// `(a, b)`; with one element it may as well be that element in parentheses.
+    /// `(a, b)`. With one element, it may also be a parenthesized expression.
     case tuple([Selector])
     case operation(Selector, ArithmeticOperator, Selector)
     case negation(Selector)
@@ -41,7 +41,7 @@ package struct SelectorEntry: Hashable, Sendable {
     }
 }
 
-/// What a cell knows about its own writing; the raw value is the spelling.
+/// The selectable metadata of a cell. The raw value is the CQL function name.
 package enum CellAttribute: String, Hashable, Sendable, CaseIterable {
     case writeTime = "writetime"
     case maxWriteTime = "maxwritetime"

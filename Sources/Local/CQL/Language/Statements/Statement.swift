@@ -1,4 +1,4 @@
-/// Any statement of the language, as written: nothing is looked up, no type is resolved.
+/// The syntax tree of a CQL statement. No names or types are resolved.
 package enum Statement: Hashable, Sendable {
     case select(SelectStatement)
     case insert(InsertStatement)

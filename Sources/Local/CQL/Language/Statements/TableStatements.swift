@@ -3,13 +3,13 @@ package struct CreateTableStatement: Hashable, Sendable {
     package let table: QualifiedName
     package let ifNotExists: Bool
     package let columns: [ColumnDeclaration]
-    /// Every PRIMARY KEY that was written, inline or apart, in order; a valid table has exactly one.
+    /// Every PRIMARY KEY declaration, inline or separate, in order. A valid table has exactly one.
     package let primaryKeys: [PrimaryKeyDeclaration]
     package let clusteringOrder: [ClusteringOrdering]
     package let isCompactStorage: Bool
     package let properties: [Property]
 
-    /// The same columns with only the wanted properties.
+    /// Returns the statement with only the properties that satisfy `isWanted`.
     package func reduced(keepsCompactStorage: Bool = false, to isWanted: (Property) -> Bool) -> CreateTableStatement {
         CreateTableStatement(
             table: table, ifNotExists: ifNotExists, columns: columns, primaryKeys: primaryKeys,
@@ -27,7 +27,7 @@ package struct ColumnDeclaration: Hashable, Sendable {
     package let checks: [CheckDeclaration]
 }
 
-/// MASKED WITH: what readers without the permission see instead of the value.
+/// MASKED WITH: what roles without the UNMASK permission see instead of the value.
 package enum ColumnMask: Hashable, Sendable {
     /// MASKED WITH DEFAULT.
     case standard
@@ -76,11 +76,11 @@ package struct AlterTableStatement: Hashable, Sendable {
         /// `timestamp` is in microseconds.
         case dropColumns([String], ifExists: Bool, timestamp: Int64?)
         case renameColumns([Rename], ifExists: Bool)
-        /// `ALTER column TYPE type`, which the grammar knows and no table allows.
+        /// `ALTER column TYPE type`, which parses but is always rejected.
         case alterColumnType(column: String, type: TypeName)
         case maskColumn(column: String, mask: ColumnMask, ifExists: Bool)
         case unmaskColumn(column: String, ifExists: Bool)
-        /// Without conditions, those that there are go.
+        /// An empty list drops the column's constraints.
         case checkColumn(column: String, checks: [CheckDeclaration], ifExists: Bool)
         case dropCompactStorage
         case setProperties([Property])

@@ -1,20 +1,20 @@
-/// A value in a statement: what is written, compared with, or given as an argument.
+/// A value in a statement: one that is written, compared with, or passed as an argument.
 package indirect enum Term: Hashable, Sendable {
     case literal(Literal)
     case bindMarker(BindMarkerReference)
-    /// `[a, b]`: a list or a vector, whichever the column is.
+    /// `[a, b]`: a list or a vector, depending on the column's type.
     case list([Term])
-    /// `{a, b}`; without elements it may as well be an empty map.
+    /// `{a, b}`. If empty, it may also be an empty map.
     case set([Term])
     case map([TermEntry])
-    /// `(a, b)`; with one element it may as well be that element in parentheses.
+    /// `(a, b)`. With one element, it may also be a parenthesized term.
     case tuple([Term])
     /// `{street: 'x', number: 3}`: fields of a user-defined type.
     case userType([FieldTerm])
     case call(QualifiedName, [Term])
     case operation(Term, ArithmeticOperator, Term)
     case negation(Term)
-    /// `(type) term`: says which type an otherwise ambiguous term has.
+    /// `(type) term`: a type hint for an otherwise ambiguous term.
     case hint(TypeName, Term)
     /// `CAST(term AS type)`: converts a value.
     case cast(Term, to: NativeTypeName)
@@ -44,7 +44,7 @@ package struct FieldTerm: Hashable, Sendable {
     }
 }
 
-/// A place where a value will be bound, `?` or `:name`.
+/// A reference to a bind marker, `?` or `:name`.
 package struct BindMarkerReference: Hashable, Sendable {
     /// The index in the statement's list of markers, in order of appearance.
     package let index: Int

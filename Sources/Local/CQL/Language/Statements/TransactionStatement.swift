@@ -51,7 +51,7 @@ package struct RowReference: Hashable, Sendable {
     }
 }
 
-/// What follows IF in a transaction.
+/// The condition after IF in a transaction.
 package indirect enum TransactionCondition: Hashable, Sendable {
     case all([TransactionCondition])
     case any([TransactionCondition])

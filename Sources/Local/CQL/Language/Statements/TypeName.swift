@@ -1,4 +1,4 @@
-/// A type as a statement spells it, before anybody has looked up what it means.
+/// A type as written in a statement, before it is resolved.
 package indirect enum TypeName: Hashable, Sendable {
     case native(NativeTypeName)
     case list(TypeName)
@@ -9,13 +9,13 @@ package indirect enum TypeName: Hashable, Sendable {
     case frozen(TypeName)
     /// The name of a user-defined type.
     case userDefined(QualifiedName)
-    /// The name of a class, which is written as a string.
+    /// A marshal class name, written as a string.
     case custom(String)
 }
 
-/// A built-in scalar type; the raw value is its spelling.
+/// A built-in scalar type. The raw value is its CQL name.
 ///
-/// `varchar` stays apart from `text` here because column names of a result repeat what was written.
+/// `varchar` is distinct from `text` here, because result column names repeat what was written.
 package enum NativeTypeName: String, Hashable, Sendable, CaseIterable {
     case ascii, bigint, blob, boolean, counter, date, decimal, double, duration, float, inet, int, smallint, text
     case time, timestamp, timeuuid, tinyint, uuid, varchar, varint

@@ -20,7 +20,7 @@ package struct AlterTypeStatement: Hashable, Sendable {
     package enum Change: Hashable, Sendable {
         case addField(FieldDeclaration, ifNotExists: Bool)
         case renameFields([Rename], ifExists: Bool)
-        /// `ALTER field TYPE type`, which the grammar knows and no type allows.
+        /// `ALTER field TYPE type`, which parses but is always rejected.
         case alterFieldType(field: String, type: TypeName)
     }
 }

@@ -31,7 +31,7 @@ package enum Assignment: Hashable, Sendable {
     }
 }
 
-/// The IF of an UPDATE or DELETE.
+/// The IF clause of an UPDATE or DELETE.
 package enum ConditionClause: Hashable, Sendable {
     case none
     case ifExists

@@ -13,11 +13,11 @@ package struct WhereClause: Hashable, Sendable {
     package var isEmpty: Bool { relations.isEmpty && indexExpressions.isEmpty }
 }
 
-/// `expr(index, term)`: a question only that index understands.
+/// `expr(index, term)`: a custom expression that only the named index interprets.
 package struct IndexExpression: Hashable, Sendable {
     package let index: String
     package let term: Term
-    /// How many relations were written in front of it: bind markers are numbered in the order of the text.
+    /// The number of relations before it in the text, which determines the order of bind markers.
     package let precedingRelationCount: Int
 
     package init(index: String, term: Term, precedingRelationCount: Int = 0) {
@@ -37,10 +37,10 @@ package struct Relation: Hashable, Sendable {
         self.predicate = predicate
     }
 
-    /// What is restricted.
+    /// The left-hand side of a relation.
     package enum Subject: Hashable, Sendable {
         case column(String)
-        /// `(a, b)`: several clustering columns, compared as one.
+        /// `(a, b)`: several clustering columns, compared as a tuple.
         case columns([String])
         /// `token(a, b)`.
         case token([String])
@@ -49,7 +49,7 @@ package struct Relation: Hashable, Sendable {
     }
 }
 
-/// What must hold for a subject, in a WHERE clause or in an IF clause.
+/// The operator and operands of a relation in a WHERE clause or of a condition in an IF clause.
 package enum Predicate: Hashable, Sendable {
     case compare(ComparisonOperator, Term)
     case isIn(MembershipValues)
@@ -62,7 +62,7 @@ package enum Predicate: Hashable, Sendable {
     /// The `:` operator.
     case matches(TextMatchMode, Term)
     case isNotNull
-    /// Both bounds belong to the range.
+    /// Both bounds are inclusive.
     case between(Term, Term)
 }
 

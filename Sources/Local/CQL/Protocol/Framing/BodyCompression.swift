@@ -1,15 +1,15 @@
 import CLZ4
 import Primitives
 
-/// Compresses and decompresses bodies (v3, v4) and the payloads of segments (v5).
+/// Compresses and decompresses bodies (v3, v4) and segment payloads (v5).
 ///
-/// Sizes that a peer announces are held against a limit, and against what its compressed bytes could possibly become,
-/// before any memory is taken for them.
+/// Before any memory is allocated, the size that a peer declares is checked against a limit and against the maximum
+/// expansion of the compressed bytes.
 enum BodyCompression {
-    /// The most that LZ4 can expand one byte to.
+    /// The maximum compression ratio of LZ4.
     private static let maximumLZ4Expansion: Int = 255
 
-    /// Appends the compressed form of a body of v3 or v4.
+    /// Compresses a v3 or v4 body and appends the result.
     static func compressBody(
         _ body: UnsafeRawBufferPointer, with compression: Compression, into writer: inout ByteWriter
     ) {
@@ -22,9 +22,9 @@ enum BodyCompression {
         }
     }
 
-    /// Appends the decompressed form of a body of v3 or v4.
+    /// Decompresses a v3 or v4 body and appends the result.
     ///
-    /// - Throws: a fault when it is damaged or would be larger than `limit`.
+    /// - Throws: if the body is corrupt or would exceed `limit`.
     static func decompressBody(
         _ body: UnsafeRawBufferPointer, with compression: Compression, limit: Int, into writer: inout ByteWriter
     ) throws(FrameFailure) {
@@ -59,7 +59,7 @@ enum BodyCompression {
         guard length <= byteCount * expansion + 64 else { throw FrameFailure(fault: .damagedCompression) }
     }
 
-    /// Appends an LZ4 block without any length.
+    /// Appends an LZ4 block without a length prefix.
     static func compressBlock(_ source: UnsafeRawBufferPointer, into writer: inout ByteWriter) {
         let bound = Int(LZ4_compressBound(Int32(truncatingIfNeeded: source.count)))
         writer.writeDirectly(upTo: bound) { target in
@@ -71,11 +71,11 @@ enum BodyCompression {
         }
     }
 
-    /// Appends what an LZ4 block of exactly `byteCount` decompressed bytes holds.
+    /// Decompresses an LZ4 block to exactly `byteCount` bytes and appends them.
     static func decompressBlock(
         _ block: UnsafeRawBufferPointer, byteCount: Int, into writer: inout ByteWriter
     ) throws(FrameFailure) {
-        // Cassandra's compressors write nothing, or one zero byte, for nothing.
+        // For empty input, Cassandra's compressors write nothing or a single zero byte.
         if byteCount == 0 { return }
         try writer.writeDirectly(upTo: byteCount) { (target) throws(FrameFailure) -> Int in
             let from = block.baseAddress?.assumingMemoryBound(to: CChar.self)

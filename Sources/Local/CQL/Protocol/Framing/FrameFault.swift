@@ -1,11 +1,11 @@
-/// What is wrong with the framing of a connection's bytes.
+/// A framing error on a connection.
 public enum FrameFault: Equatable, Sendable {
     /// An envelope is larger than the limit, header included.
     case tooLong(byteCount: Int, limit: Int)
     case negativeLength(Int32)
     case unknownOpcode(UInt8)
     case wrongDirection(Opcode)
-    /// A message of another version than the connection's.
+    /// A message whose version differs from the connection's.
     case versionChanged(got: UInt8, connection: ProtocolVersion)
     case headerChecksum(stored: UInt32, computed: UInt32)
     case payloadChecksum(stored: UInt32, computed: UInt32)
@@ -14,7 +14,7 @@ public enum FrameFault: Equatable, Sendable {
     case compressionNotNegotiated
     case damagedCompression
 
-    /// The error to answer with.
+    /// The error to respond with.
     public var error: ProtocolError {
         switch self {
         case .tooLong(let byteCount, let limit):
@@ -44,18 +44,19 @@ public enum FrameFault: Equatable, Sendable {
     }
 }
 
-/// What `FrameSplitter.next` found at the front of the buffered bytes.
+/// The result of `FrameSplitter.next`.
 ///
-/// `consumed` counts bytes that the caller drops from the front of its buffer, after it has dealt with the envelope.
+/// `consumed` is the number of bytes that the caller drops from the front of its buffer after handling the step.
 public enum FrameStep {
-    /// A whole message.
+    /// A complete message.
     case envelope(Envelope, consumed: Int)
-    /// Nothing more until more bytes arrive.
+    /// More input is needed.
     case needMore(consumed: Int)
-    /// A message that is not acceptable. It is skipped and the connection goes on; a server answers on `stream`.
+    /// An invalid message that is skipped while the connection stays open. A server responds on `stream`.
     case rejected(FrameFault, stream: Int16, consumed: Int)
-    /// A message of a version that we do not speak; a server answers with `VersionNegotiation` and closes.
+    /// A message of an unsupported version. A server responds with `VersionNegotiation` and closes the connection.
     case unsupportedVersion(UnsupportedVersion)
-    /// The bytes make no sense from here on; a server answers on stream 0 or `stream` if it can, and closes.
+    /// An unrecoverable framing error. A server responds on `stream` (0 if unknown) if it can, and closes the
+    /// connection.
     case broken(FrameFault, stream: Int16)
 }

@@ -11,18 +11,17 @@ public struct FrameFlags: OptionSet, Hashable, Sendable {
 
     /// The body is compressed; only v3 and v4 use it.
     public static var compressed: FrameFlags { FrameFlags(rawValue: 0x01) }
-    /// A request asks for tracing; a response carries the session's identifier.
+    /// A request asks for tracing; a response carries the tracing session ID.
     public static var tracing: FrameFlags { FrameFlags(rawValue: 0x02) }
     public static var customPayload: FrameFlags { FrameFlags(rawValue: 0x04) }
     public static var warnings: FrameFlags { FrameFlags(rawValue: 0x08) }
     public static var useBeta: FrameFlags { FrameFlags(rawValue: 0x10) }
 }
 
-/// The nine bytes in front of every message.
+/// The nine-byte header of every message.
 ///
 ///     version and direction (1) · flags (1) · stream (2) · opcode (1) · byte count of the body (4)
 public struct FrameHeader: Equatable, Sendable {
-    /// How many bytes a header takes.
     @inlinable public static var byteCount: Int { 9 }
     /// The bit of the version byte that marks a response.
     @inlinable public static var responseBit: UInt8 { 0x80 }
@@ -42,11 +41,11 @@ public struct FrameHeader: Equatable, Sendable {
         self.bodyByteCount = bodyByteCount
     }
 
-    /// Appends the header; the direction follows from the opcode.
+    /// Appends the header. The direction bit is derived from the opcode.
     @inlinable
     @inline(__always)
     public func write(into writer: inout ByteWriter) {
-        // The first eight bytes as one integer: one check for room instead of five.
+        // Write the first eight bytes as one integer, for one capacity check instead of five.
         let first = UInt64(version.rawValue | (opcode.isRequest ? 0 : FrameHeader.responseBit)) << 56
         let middle = UInt64(flags.rawValue) << 48 | UInt64(UInt16(bitPattern: stream)) << 32
         let length = UInt64(UInt32(truncatingIfNeeded: bodyByteCount))
@@ -57,7 +56,7 @@ public struct FrameHeader: Equatable, Sendable {
     }
 }
 
-/// The stored fields of a header, before anybody has judged them.
+/// The raw fields of a header, before validation.
 @usableFromInline
 struct RawFrameHeader {
     @usableFromInline let versionByte: UInt8
@@ -77,10 +76,10 @@ struct RawFrameHeader {
     }
 }
 
-/// One whole message: its header, and where its body lies.
+/// A complete message: its header and a pointer to its body.
 public struct Envelope {
     public var header: FrameHeader
-    /// The body, uncompressed; valid until the splitter is asked for the next step or the read buffer moves.
+    /// The uncompressed body. Valid until the next call to the splitter, or until the read buffer moves.
     public var body: UnsafeRawBufferPointer
 
     @inlinable
@@ -90,7 +89,7 @@ public struct Envelope {
     }
 }
 
-/// Bounds on what a peer may make us hold.
+/// Limits on the memory that a peer can make a connection use.
 public struct FrameLimits: Sendable, Equatable {
     /// The largest envelope, header included, before and after decompression.
     public var frameByteCount: Int
@@ -102,10 +101,10 @@ public struct FrameLimits: Sendable, Equatable {
         self.keptScratchByteCount = keptScratchByteCount
     }
 
-    /// What the specification allows at most: 256 MiB.
+    /// The maximum that the specification allows: 256 MiB.
     public static let specifiedByteCount: Int = 256 * 1024 * 1024
-    /// `native_transport_max_frame_size` by default.
+    /// The default of `native_transport_max_frame_size`.
     public static let server = FrameLimits()
-    /// What a client takes from a server.
+    /// The limits for responses that a client reads.
     public static let client = FrameLimits(frameByteCount: FrameLimits.specifiedByteCount)
 }

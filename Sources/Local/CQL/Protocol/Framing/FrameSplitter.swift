@@ -1,17 +1,17 @@
 import Primitives
 
-/// Cuts the bytes of a connection into whole envelopes.
+/// Splits the byte stream of a connection into complete envelopes.
 ///
-/// Owned by a connection; it never reads a socket. The connection hands it what is buffered, deals with the envelope of
-/// the step, drops `consumed` bytes and asks again, until `needMore`:
+/// It is owned by a connection and never reads a socket. The connection passes in its buffered bytes, handles the
+/// returned envelope, drops `consumed` bytes, and repeats until `needMore`:
 ///
 ///     bytes ──▶ [v5: segments, CRC, LZ4, reassembly] ──▶ envelopes ──▶ [v3, v4: LZ4, Snappy] ──▶ FrameStep
 ///
-/// Until `startFraming`, envelopes stand bare and uncompressed. Bodies point into the caller's buffer, or into scratch
-/// memory of the splitter when they were compressed or came in several segments.
+/// Until `startFraming`, envelopes are unsegmented and uncompressed. Bodies point into the caller's buffer, or into the
+/// splitter's scratch memory if they were compressed or spanned several segments.
 ///
-/// Hot: one `next` for every request. Nothing is allocated but scratch memory, which is kept up to a bound and never
-/// grows past a small multiple of what the peer has really sent, nor past the limit of a frame.
+/// Hot: one `next` per request. Only scratch memory is allocated. It is retained up to a limit, and never exceeds the
+/// frame size limit or a small multiple of what the peer has actually sent.
 public struct FrameSplitter: ~Copyable {
     public enum Side: Sendable {
         /// Reads requests.
@@ -22,21 +22,21 @@ public struct FrameSplitter: ~Copyable {
 
     public let side: Side
     public let limits: FrameLimits
-    /// The version of the connection once it is fixed: a server's by the first message, a client's by `startFraming`.
+    /// The connection's version once it is fixed: by the first message on a server, by `startFraming` on a client.
     public private(set) var version: ProtocolVersion?
     private var compression: Compression = .none
     private var isSegmented = false
 
-    /// Bytes of a rejected bare envelope that are still to come.
+    /// The remaining bytes to skip of a rejected unsegmented envelope.
     private var skipped = 0
-    /// Payload that is left of the plain self-contained segment at the front of the buffer; −1 outside of one.
+    /// The remaining payload of the uncompressed, self-contained segment at the front of the buffer, or −1 if none.
     private var segmentLeft = -1
     /// A decompressed body, or the envelopes of a decompressed segment from `scratchPosition` on.
     private var scratch = ByteWriter(capacity: 16)
     private var scratchPosition = 0
     private var scratchHoldsSegment = false
     private var scratchIsHandedOut = false
-    /// An envelope that comes in several segments: what has come, and how long it will be (0 while unknown).
+    /// Reassembles a multi-segment envelope: the bytes received so far, and the total size (0 while unknown).
     private var assembly = ByteWriter(capacity: 16)
     private var assemblyByteCount = 0
     private var assemblySkipped = 0
@@ -47,21 +47,22 @@ public struct FrameSplitter: ~Copyable {
         self.limits = limits
     }
 
-    /// Begins the agreed framing behind the last handled envelope: segments in v5, compressed bodies before.
+    /// Switches to the negotiated framing after the last handled envelope: segments in v5, compressed bodies in v3 and
+    /// v4.
     ///
-    /// A server calls it when it has accepted a STARTUP, a client when that has been answered.
+    /// A server calls it after accepting STARTUP, a client after receiving the response.
     public mutating func startFraming(version: ProtocolVersion, compression: Compression) {
         self.version = version
         self.compression = compression
         self.isSegmented = version.hasSegments
     }
 
-    /// Accepts compressed bodies before `startFraming`: in v3 and v4, Cassandra compresses its answer to STARTUP.
+    /// Accepts compressed bodies before `startFraming`. In v3 and v4, Cassandra compresses its response to STARTUP.
     public mutating func accept(_ compression: Compression) {
         self.compression = compression
     }
 
-    /// How much memory is held between calls.
+    /// The memory retained between calls.
     public var heldByteCount: Int { scratch.capacityByteCount + assembly.capacityByteCount }
 
     /// Finds the next envelope at the front of the buffered bytes.
@@ -70,9 +71,9 @@ public struct FrameSplitter: ~Copyable {
         return isSegmented ? nextInSegments(buffer) : nextBare(buffer)
     }
 
-    /// As `next`, for the usual case alone: a whole, sound envelope without compression. Where it is nil `next` says what there is.
+    /// A fast path of `next` for a complete, valid, uncompressed envelope. If it returns nil, call `next`.
     ///
-    /// - Parameter consumed: where to begin in the buffer; moved behind the envelope.
+    /// - Parameter consumed: the offset to start at. It is advanced past the envelope.
     public mutating func nextUsual(_ buffer: UnsafeRawBufferPointer, _ consumed: inout Int) -> Envelope? {
         guard compression == .none, skipped == 0, let base = buffer.baseAddress else { return nil }
         var start: Int = consumed
@@ -101,15 +102,15 @@ public struct FrameSplitter: ~Copyable {
         return Envelope(header: header, body: body)
     }
 
-    /// The envelopes behind the one that `nextUsual` has just given, as far as nothing stands between them.
+    /// Returns the contiguous envelopes that follow the one that `nextUsual` just returned.
     public func envelopes(behind consumed: Int, in buffer: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: buffer[consumed...].prefix(isSegmented ? max(0, segmentLeft) : .max))
     }
 
-    /// Whether `next` has nothing to give, and nothing to clear away, unless there are new bytes.
+    /// Whether `next` has nothing to return or clean up until more bytes arrive.
     public var isAtRest: Bool { !scratchHoldsSegment && !scratchIsHandedOut && !assemblyIsHandedOut }
 
-    /// The size of the payload of a self-contained segment that is all there and matches its checksums.
+    /// Returns the payload size if a complete, self-contained segment with valid checksums is at `base`.
     @inline(__always)
     private static func usualSegment(_ base: UnsafeRawPointer, _ available: Int) -> Int? {
         let framing: Int = Segment.plainHeaderByteCount &+ Segment.trailerByteCount
@@ -136,7 +137,7 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
-    // MARK: Bare envelopes
+    // MARK: Unsegmented envelopes
 
     private mutating func nextBare(_ buffer: UnsafeRawBufferPointer) -> FrameStep {
         let start = min(skipped, buffer.count)
@@ -207,7 +208,7 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
-    /// Takes the next envelope of the plain segment at the front of `rest`; nil when the segment has ended.
+    /// Reads the next envelope of the uncompressed segment at the front of `rest`. Returns nil at the segment's end.
     private mutating func nextInPlainSegment(_ rest: UnsafeRawBufferPointer, _ consumed: inout Int) -> FrameStep? {
         if segmentLeft == 0 {
             guard rest.count >= Segment.trailerByteCount else { return .needMore(consumed: consumed) }
@@ -226,7 +227,7 @@ public struct FrameSplitter: ~Copyable {
         return taken.step(consumed)
     }
 
-    /// Takes the next envelope of the decompressed segment; nil when the segment has ended.
+    /// Reads the next envelope of the decompressed segment. Returns nil at the segment's end.
     private mutating func nextInScratch(_ consumed: Int) -> FrameStep? {
         guard scratchPosition < scratch.count else {
             scratchHoldsSegment = false
@@ -239,7 +240,7 @@ public struct FrameSplitter: ~Copyable {
         return taken.step(consumed)
     }
 
-    /// An envelope, or the reason against it, taken from a self-contained segment.
+    /// An envelope read from a self-contained segment, or the reason it was rejected.
     private struct Taken {
         var header: FrameHeader?
         var body = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -281,7 +282,8 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
-    /// Checks the segment at the front of `rest` and makes its payload the source of what comes next; nil to go on.
+    /// Validates the segment at the front of `rest` and starts reading its payload. Returns nil if the caller should
+    /// continue.
     private mutating func openSegment(_ rest: UnsafeRawBufferPointer, _ consumed: inout Int) -> FrameStep? {
         let isCompressed = compression != .none
         let headerByteCount = isCompressed ? Segment.compressedHeaderByteCount : Segment.plainHeaderByteCount
@@ -333,7 +335,7 @@ public struct FrameSplitter: ~Copyable {
         return try append(part, consumed)
     }
 
-    /// Adds a part of an envelope that is larger than a segment; nil while parts are missing.
+    /// Appends a part of a multi-segment envelope. Returns nil while parts are missing.
     private mutating func append(
         _ part: UnsafeRawBufferPointer, _ consumed: Int
     ) throws(FrameFailure) -> FrameStep? {
@@ -342,7 +344,7 @@ public struct FrameSplitter: ~Copyable {
             assemblySkipped -= part.count
             return nil
         }
-        // The length is judged before the bytes are kept, so that nothing is kept of what is too long.
+        // The length is checked as soon as the header is complete, so an oversized envelope is never accumulated.
         assembly.write(part)
         if assemblyByteCount == 0 {
             guard assembly.count >= FrameHeader.byteCount else { return nil }
@@ -359,7 +361,7 @@ public struct FrameSplitter: ~Copyable {
         return .envelope(Envelope(header: header, body: body), consumed: consumed)
     }
 
-    /// Learns from its header how long an envelope in parts will be; a step when it is not acceptable.
+    /// Reads the total size of a multi-segment envelope from its header. Returns a step if the envelope is rejected.
     private mutating func judgeAssembly(_ consumed: Int) throws(FrameFailure) -> FrameStep? {
         let begun = assembly.withUnsafeBytes { $0 }
         guard let base = begun.baseAddress else { return nil }
@@ -389,9 +391,9 @@ public struct FrameSplitter: ~Copyable {
         case broken(FrameFault, stream: Int16)
     }
 
-    /// The header at `base` when there is nothing unusual about it, which `judge` would find out at more cost.
+    /// A fast path of `judge`. Returns the header at `base` if it is valid and needs no special handling.
     ///
-    /// It changes nothing: a method that is not mutating gets a copy of all of the splitter.
+    /// It changes nothing, but is `mutating` because a nonmutating method would copy the entire splitter.
     @inline(__always)
     private mutating func usualHeader(_ base: UnsafeRawPointer, _ available: Int) -> FrameHeader? {
         guard available >= FrameHeader.byteCount, let version else { return nil }
@@ -406,7 +408,7 @@ public struct FrameSplitter: ~Copyable {
             bodyByteCount: Int(raw.length))
     }
 
-    /// Judges the envelope header at `base`; a sound one says nothing of whether the body is there.
+    /// Validates the envelope header at `base`. It does not check whether the body has arrived.
     private func judge(_ base: UnsafeRawPointer, _ available: Int) -> Judgement {
         guard available > 0 else { return .incomplete }
         let first = base.load(as: UInt8.self)
@@ -414,7 +416,7 @@ public struct FrameSplitter: ~Copyable {
         guard let stated = ProtocolVersion(rawValue: number) else { return judgeUnknown(number, base, available) }
         guard available >= FrameHeader.byteCount else { return .incomplete }
         let raw = RawFrameHeader(loadingFrom: base)
-        // A version that comes without the flag that it needs counts as one that we do not speak.
+        // A beta version without the beta flag counts as unsupported.
         if stated.isBeta, !FrameFlags(rawValue: raw.flags).contains(.useBeta) {
             return judgeUnknown(number, base, available)
         }
@@ -441,7 +443,7 @@ public struct FrameSplitter: ~Copyable {
                 bodyByteCount: Int(raw.length)))
     }
 
-    /// Versions 1 and 2 have a header of eight bytes with a stream of one; the others are taken to be like ours.
+    /// Versions 1 and 2 have an eight-byte header with a one-byte stream ID. Others are assumed to use the v3 layout.
     private func judgeUnknown(_ number: UInt8, _ base: UnsafeRawPointer, _ available: Int) -> Judgement {
         let isShort = number == 1 || number == 2
         guard available >= (isShort ? 8 : FrameHeader.byteCount) else { return .incomplete }

@@ -1,23 +1,23 @@
 public import Primitives
 
-/// Writes envelopes into a connection's output, in the framing that was agreed on.
+/// Writes envelopes to a connection's output buffer in the negotiated framing.
 ///
-/// Owned by a connection, next to the one `ByteWriter` that holds its output. A message is written between `begin` and
-/// `end`; `finish` is called once before the output is sent:
+/// A connection owns one, next to the `ByteWriter` that holds its output. A message is written between `begin` and
+/// `end`. `finish` is called once before the output is sent:
 ///
 ///     begin · body · end · begin · body · end · … · finish ──▶ socket ──▶ output.removeAll()
 ///
-/// In v5, everything since the last `finish` goes into as few segments as possible. Without compression a small message
-/// is written in its final place and only lengths and checksums are filled in; with it, or for a message larger than a
+/// In v5, everything since the last `finish` is packed into as few segments as possible. A small uncompressed message
+/// is written in place, and only lengths and checksums are filled in. With compression, or for a message larger than a
 /// segment, the bytes are moved once.
 ///
-/// Hot: one `begin` and `end` for every request. Nothing is allocated but scratch memory, kept up to a bound.
+/// Hot: one `begin` and `end` per request. Only scratch memory is allocated, and it is retained up to a limit.
 public struct FrameWriter: ~Copyable {
     /// The version of the next envelope's header.
     public var version: ProtocolVersion
     private var compression: Compression = .none
     private var isSegmented = false
-    /// Where the room for the open segment's header begins (or, with LZ4, where its raw envelopes do); −1 without one.
+    /// The offset of the open segment's reserved header (with LZ4, of its uncompressed envelopes), or −1 if none.
     private var segmentStart = -1
     private var envelopeStart = 0
     private var scratch = ByteWriter(capacity: 16)
@@ -30,8 +30,8 @@ public struct FrameWriter: ~Copyable {
         self.version = version
     }
 
-    /// Begins the agreed framing behind what has been written: a server calls it behind the answer to STARTUP, a client
-    /// when that answer has come.
+    /// Switches to the negotiated framing for subsequent output. A server calls it after writing the response to
+    /// STARTUP, a client after receiving it.
     public mutating func startFraming(version: ProtocolVersion, compression: Compression) {
         self.version = version
         self.compression = compression
@@ -52,7 +52,7 @@ public struct FrameWriter: ~Copyable {
             .write(into: &output)
     }
 
-    /// Begins a response with a tracing identifier, warnings or a custom payload in front of its message.
+    /// Begins a response with a tracing ID, warnings or a custom payload before its message.
     public mutating func begin(
         _ opcode: Opcode, stream: Int16, prefix: ResponsePrefix, into output: inout ByteWriter
     ) {
@@ -61,7 +61,7 @@ public struct FrameWriter: ~Copyable {
         prefix.write(into: &output, flags: flags)
     }
 
-    /// Drops the envelope that was begun, so that another can be written in its place.
+    /// Discards the current envelope, so that another can be written instead.
     public mutating func abandon(in output: inout ByteWriter) {
         output.truncate(to: envelopeStart)
         let isAlone = segmentStart >= 0 && envelopeStart <= segmentStart + Segment.plainHeaderByteCount
@@ -71,7 +71,7 @@ public struct FrameWriter: ~Copyable {
         }
     }
 
-    /// Ends the envelope that was begun.
+    /// Completes the current envelope.
     public mutating func end(in output: inout ByteWriter) {
         if compression != .none, !isSegmented { compressBody(in: &output) }
         let bodyByteCount = output.count - envelopeStart - FrameHeader.byteCount
@@ -81,12 +81,12 @@ public struct FrameWriter: ~Copyable {
         if payload > Segment.maximumPayload { overflow(in: &output) }
     }
 
-    /// Whether the end of a body is large enough to be sent from where it is (`finish(_:followedBy:)`).
+    /// Whether the tail of a body is large enough to be sent without copying (`finish(_:followedBy:)`).
     public func leavesApart(byteCount: Int) -> Bool { compression == .none && byteCount > Segment.maximumPayload }
 
-    /// Ends the only envelope of the output with bytes that are not copied, and finishes.
+    /// Completes the output's only envelope with a tail that is not copied, and finishes the output.
     ///
-    /// - Returns: what is to be sent, in parts of `output` and of `tail`.
+    /// - Returns: the buffers to send, which point into `output` and `tail`.
     public mutating func finish(
         _ output: inout ByteWriter, followedBy tail: UnsafeRawBufferPointer
     ) -> [UnsafeRawBufferPointer] {
@@ -101,7 +101,7 @@ public struct FrameWriter: ~Copyable {
         output.overwrite(UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: head + 5)
         guard isSegmented else { return [output.unsafeBytes, tail] }
         segmentStart = -1
-        // The checksums and headers between the parts go behind the envelope's start, which must not move then.
+        // The checksums and headers between the parts are appended to `output`, which must not reallocate meanwhile.
         output.reserve((tail.count / most + 2) * (head + Segment.trailerByteCount))
         var pieces: [UnsafeRawBufferPointer] = []
         var (header, given): (Int, Int) = (0, 0)
@@ -119,14 +119,14 @@ public struct FrameWriter: ~Copyable {
         return pieces + [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[given...])]
     }
 
-    /// Appends a whole ERROR.
+    /// Appends a complete ERROR message.
     public mutating func writeError(_ error: CQLError, stream: Int16, into output: inout ByteWriter) {
         begin(.error, stream: stream, into: &output)
         error.write(into: &output, version: version)
         end(in: &output)
     }
 
-    /// Appends a whole EVENT.
+    /// Appends a complete EVENT message.
     public mutating func writeEvent(_ event: Event, into output: inout ByteWriter) {
         begin(.event, stream: Event.stream, into: &output)
         event.write(into: &output, version: version)
@@ -174,8 +174,8 @@ public struct FrameWriter: ~Copyable {
         output.write(Segment.crc32(UnsafeRawBufferPointer(rebasing: output.unsafeBytes[payloadStart...])).byteSwapped)
     }
 
-    /// Moves the last envelope, with which the open segment would be too long, into a segment or segments of its own: where it
-    /// is, from its end to its front.
+    /// Moves the last envelope, which overflows the open segment, into one or more separate segments. It works in
+    /// place, from back to front.
     @inline(never)
     private mutating func overflow(in output: inout ByteWriter) {
         let (head, most): (Int, Int) = (Segment.plainHeaderByteCount, Segment.maximumPayload)
@@ -202,7 +202,7 @@ public struct FrameWriter: ~Copyable {
         if !earlier.isEmpty { FrameWriter.frame(earlier, isSelfContained: true, in: &output) }
     }
 
-    /// Fills in the header before a payload and the checksum behind it.
+    /// Fills in the header before a payload and the checksum after it.
     private static func frame(_ payload: Range<Int>, isSelfContained: Bool, in output: inout ByteWriter) {
         Segment.Header(payloadByteCount: payload.count, uncompressedByteCount: 0, isSelfContained: isSelfContained)
             .overwrite(at: payload.lowerBound - Segment.plainHeaderByteCount, in: &output, isCompressed: false)
@@ -233,7 +233,7 @@ public struct FrameWriter: ~Copyable {
         releaseScratch()
     }
 
-    /// Where the whole envelopes from `start` on that fit into one segment end: at least one envelope.
+    /// Returns the end of the envelopes from `start` that fit into one segment. At least one envelope is included.
     private static func endOfGroup(from start: Int, in envelopes: UnsafeRawBufferPointer) -> Int {
         var end = start
         while end + FrameHeader.byteCount <= envelopes.count {

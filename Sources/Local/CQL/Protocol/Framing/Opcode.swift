@@ -1,4 +1,4 @@
-/// What kind of message an envelope holds (protocol specification, section 2.4).
+/// The kind of message in an envelope (protocol specification, section 2.4).
 public enum Opcode: UInt8, CaseIterable, Sendable {
     case error = 0x00
     case startup = 0x01
@@ -26,7 +26,7 @@ public enum Opcode: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// The name in error texts and traces.
+    /// The name in error messages and traces.
     public var name: String {
         switch self {
         case .error: "ERROR"

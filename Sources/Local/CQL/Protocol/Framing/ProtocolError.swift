@@ -1,10 +1,9 @@
-/// A request that breaks the rules of the protocol, or a response that does.
+/// A protocol violation in a request or a response.
 ///
-/// A server answers it with an ERROR of the code 0x000A, or 0x2200 when it is the request that is unacceptable and not
-/// its encoding.
+/// A server responds with error code 0x000A, or with 0x2200 if the request is unacceptable rather than malformed.
 public struct ProtocolError: Error, Equatable, Sendable {
     public var message: String
-    /// Whether the answer has the code Invalid (0x2200) instead of Protocol_error (0x000A).
+    /// Whether the response has the code Invalid (0x2200) instead of Protocol_error (0x000A).
     public var isInvalidRequest: Bool
 
     @inline(never)
@@ -18,7 +17,7 @@ public struct ProtocolError: Error, Equatable, Sendable {
         isInvalidRequest ? .invalid(message: message) : .protocolError(message: message)
     }
 
-    /// The body ends inside the thing that `what` names.
+    /// The error for a body that ends in the middle of `what`.
     @inline(never)
     public static func truncated(_ what: StaticString) -> ProtocolError {
         ProtocolError("Not enough bytes to read \(what)")

@@ -1,28 +1,28 @@
-/// A version of the CQL native protocol that we speak, and what differs between the versions.
+/// A supported version of the CQL native protocol, and the features that differ between versions.
 ///
-/// A connection has one version, fixed by the first message that is accepted. `VersionNegotiation` answers the others.
+/// The first accepted message fixes a connection's version. `VersionNegotiation` responds to unsupported versions.
 public enum ProtocolVersion: UInt8, Comparable, CaseIterable, Sendable {
     case v3 = 3
     case v4 = 4
     case v5 = 5
-    /// Not finished by those who define it, so a client has to ask for it with a flag; so far the same as v5.
+    /// Still in beta, so a client must request it with a flag. Currently identical to v5.
     case v6 = 6
 
-    /// The newest that clients get without asking for a beta version.
+    /// The newest non-beta version.
     public static let newest: ProtocolVersion = .v5
-    /// The versions that need no flag, oldest first.
+    /// The non-beta versions, oldest first.
     public static let released: [ProtocolVersion] = [.v3, .v4, .v5]
 
     @inlinable
     public static func < (left: ProtocolVersion, right: ProtocolVersion) -> Bool { left.rawValue < right.rawValue }
 
-    /// The form that SUPPORTED lists and error texts name, such as `5/v5`.
+    /// The name in SUPPORTED and in error messages, such as `5/v5`.
     public var name: String { "\(rawValue)/v\(rawValue)\(isBeta ? "-beta" : "")" }
 
-    /// Whether every envelope has to carry the flag for beta versions.
+    /// Whether every envelope must have the beta flag.
     @inlinable public var isBeta: Bool { self == .v6 }
 
-    /// Whether envelopes travel in checksummed segments once the handshake is over.
+    /// Whether envelopes are wrapped in checksummed segments after the handshake.
     @inlinable public var hasSegments: Bool { self >= .v5 }
     /// Whether the flags of query parameters take four bytes instead of one.
     @inlinable public var hasWideQueryFlags: Bool { self >= .v5 }
@@ -32,15 +32,15 @@ public enum ProtocolVersion: UInt8, Comparable, CaseIterable, Sendable {
     @inlinable public var hasWarnings: Bool { self >= .v4 }
     /// Whether a prepared statement names the bind markers of the partition key.
     @inlinable public var hasPartitionKeyIndexes: Bool { self >= .v4 }
-    /// Whether there are read, write and function failures of their own.
+    /// Whether there are dedicated error codes for read, write and function failures.
     @inlinable public var hasFailureErrors: Bool { self >= .v4 }
     /// Whether failures carry a reason for every replica.
     @inlinable public var hasFailureReasons: Bool { self >= .v5 }
-    /// Whether functions and aggregates have schema changes of their own.
+    /// Whether there are schema change events for functions and aggregates.
     @inlinable public var hasFunctionEvents: Bool { self >= .v4 }
-    /// Whether a request may name its keyspace and its idea of now.
+    /// Whether a request may specify its keyspace and the current time.
     @inlinable public var hasKeyspaceAndNow: Bool { self >= .v5 }
-    /// Whether prepared statements have an identifier of their result columns.
+    /// Whether prepared statements have a result metadata ID.
     @inlinable public var hasResultMetadataID: Bool { self >= .v5 }
 }
 
@@ -51,9 +51,9 @@ public enum Compression: UInt8, Sendable {
     /// The algorithms offered in SUPPORTED, in the order in which they are listed.
     public static let offeredNames: [String] = ["snappy", "lz4"]
 
-    /// The algorithm that a STARTUP names, in any case of letters.
+    /// Returns the algorithm named in a STARTUP, ignoring case.
     ///
-    /// - Throws: a protocol error when nobody knows the name or the version does not have it.
+    /// - Throws: a protocol error if the name is unknown or the version does not support it.
     public static func named(_ name: String, version: ProtocolVersion) throws(ProtocolError) -> Compression {
         switch name.lowercased() {
         case "lz4": return .lz4

@@ -28,7 +28,7 @@ enum Segment {
         return crc
     }
 
-    /// What each value of the highest byte adds to the checksum while it is shifted out. Never written again.
+    /// The CRC-24 lookup table, indexed by the byte that is shifted out. Never modified after initialization.
     private nonisolated(unsafe) static let crc24Steps: UnsafePointer<UInt32> = {
         let steps = UnsafeMutablePointer<UInt32>.allocate(capacity: 256)
         for byte in 0..<256 {
@@ -53,13 +53,13 @@ enum Segment {
 
     /// The fields of a segment's header.
     struct Header: Equatable {
-        /// Bytes of payload as they travel.
+        /// The payload size on the wire.
         var payloadByteCount: Int
-        /// Bytes after decompression; 0 when the payload travels as it is.
+        /// The size after decompression, or 0 if the payload is not compressed.
         var uncompressedByteCount: Int
         var isSelfContained: Bool
 
-        /// Reads a header from as many bytes as a header of the kind has.
+        /// Reads a header. The caller must ensure that all its bytes are available.
         static func load(from bytes: UnsafeRawPointer, isCompressed: Bool) throws(FrameFailure) -> Header {
             var stored: UInt64 = 0
             let count = isCompressed ? compressedHeaderByteCount : plainHeaderByteCount
@@ -89,7 +89,7 @@ enum Segment {
             return fields | UInt64(crc24(fields, byteCount: fieldBytes)) << UInt64(fieldBytes * 8)
         }
 
-        /// Writes the header over room that was kept for it.
+        /// Writes the header into the space reserved for it.
         func overwrite(at offset: Int, in writer: inout ByteWriter, isCompressed: Bool) {
             let bytes = encoded(isCompressed: isCompressed)
             writer.overwrite(UInt32(truncatingIfNeeded: bytes).byteSwapped, at: offset)
@@ -103,7 +103,7 @@ enum Segment {
     }
 }
 
-/// A fault on its way out of the framing code.
+/// Wraps a `FrameFault` so that it can be thrown.
 struct FrameFailure: Error {
     var fault: FrameFault
 }

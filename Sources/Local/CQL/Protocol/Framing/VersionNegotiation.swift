@@ -1,8 +1,8 @@
 public import Primitives
 
-/// A first message of a version that we do not speak.
+/// The header of a first message with an unsupported version.
 public struct UnsupportedVersion: Equatable, Sendable {
-    /// The version as the client wrote it, without the direction.
+    /// The version that the client sent, without the direction bit.
     public var number: UInt8
     public var flags: UInt8
     public var stream: Int16
@@ -14,19 +14,19 @@ public struct UnsupportedVersion: Equatable, Sendable {
     }
 }
 
-/// Answers clients that speak another version, in a form that they can read, so that they come back with ours.
+/// Responds to an unsupported version in a format that the client can read, so that it retries with a supported one.
 ///
-/// - Versions 1 and 2 are answered in kind: their headers have eight bytes, one of them for the stream.
-/// - A beta version without the flag for it is told of the flag, in that version, as Cassandra does.
-/// - Everything else (the 65 and 66 of DSE, which newer drivers try first, or plain noise) is answered with our newest.
+/// - Versions 1 and 2 get their own format: an eight-byte header with a one-byte stream ID.
+/// - A beta version without the beta flag gets an error about the flag in that version, as in Cassandra.
+/// - Anything else (DSE's 65 and 66, which newer drivers try first, or garbage) gets the newest supported version.
 public enum VersionNegotiation {
-    /// The sentence that drivers look for when they step down.
+    /// The message that drivers look for to downgrade the protocol version.
     public static func message(for number: UInt8) -> String {
         let supported = ProtocolVersion.allCases.map(\.name).joined(separator: ", ")
         return "Invalid or unsupported protocol version (\(number)); supported versions are (\(supported))"
     }
 
-    /// Appends the whole answer, unframed and uncompressed; the connection is closed behind it.
+    /// Appends the complete response, unsegmented and uncompressed. The connection is closed after it.
     public static func write(_ client: UnsupportedVersion, into writer: inout ByteWriter) {
         let beta: ProtocolVersion? = ProtocolVersion(rawValue: client.number).flatMap { $0.isBeta ? $0 : nil }
         let text: String =
@@ -39,7 +39,7 @@ public enum VersionNegotiation {
             into: &writer)
     }
 
-    /// The refusal of a version that we speak but that the operator has switched off.
+    /// The error for a supported version that the operator has disabled.
     public static func olderVersionRefused(_ version: ProtocolVersion, oldest: ProtocolVersion) -> CQLError {
         .protocolError(message: "Rejecting Protocol Version \(version.name) < \(oldest.name).")
     }

@@ -1,7 +1,7 @@
 public import DataModel
 
 extension Consistency {
-    /// The level with a wire code.
+    /// Decodes a consistency level from its wire code.
     @inlinable
     public init(code: UInt16) throws(ProtocolError) {
         guard let level = Consistency(rawValue: code) else { throw Consistency.unknown(code) }

@@ -15,7 +15,7 @@ public struct InetAddress: Hashable, Sendable, CustomStringConvertible {
         self.bytes = bytes
     }
 
-    /// Reads dotted or colon notation; nil for anything else.
+    /// Parses IPv4 or IPv6 notation. Returns nil for any other text.
     public init?(text: String) {
         guard let bytes = InternetAddressText.bytes(text) else { return nil }
         self.init(bytes: bytes)
@@ -30,7 +30,7 @@ public struct InetAddress: Hashable, Sendable, CustomStringConvertible {
     public var description: String { InternetAddressText.text(bytes) }
 }
 
-/// An address and the port of the native protocol behind it.
+/// An address and its native protocol port.
 public struct InetEndpoint: Hashable, Sendable, CustomStringConvertible {
     public var address: InetAddress
     public var port: Int32

@@ -1,9 +1,9 @@
 public import DataModel
 public import Primitives
 
-/// The notations of the protocol specification, section 3, read from a message's body.
+/// Reads the notations of the protocol specification, section 3, from a message body.
 ///
-/// Offsets in the results count from the start of what the reader reads, so a reader is made over a whole body.
+/// Returned offsets are relative to the start of the reader's buffer, so the reader must cover the entire body.
 extension ByteReader {
     /// Reads a [byte].
     @inlinable
@@ -33,7 +33,7 @@ extension ByteReader {
         do { return try readInt64() } catch { throw .truncated(what) }
     }
 
-    /// Moves past `count` bytes and says where they were.
+    /// Skips `count` bytes and returns their location.
     @inlinable
     @inline(__always)
     public mutating func readRun(_ count: Int, _ what: StaticString) throws(ProtocolError) -> WireValue {
@@ -130,7 +130,7 @@ extension ByteReader {
         return list
     }
 
-    /// Reads a [string map]; of a key that comes twice the last value stays.
+    /// Reads a [string map]. For a duplicate key, the last value wins.
     public mutating func readStringMap() throws(ProtocolError) -> [String: String] {
         let count = Int(try readShort("a map of strings"))
         var map: [String: String] = [:]

@@ -1,9 +1,9 @@
 public import DataModel
 public import Primitives
 
-/// The notations of the protocol specification, section 3, appended to a message's body.
+/// Appends the notations of the protocol specification, section 3, to a message body.
 extension ByteWriter {
-    /// Appends a [string]. A longer one than the two bytes of its length can say is cut between two characters.
+    /// Appends a [string], truncated at a character boundary if it exceeds 65,535 bytes.
     public mutating func writeString(_ text: String) {
         var text = text
         text.withUTF8 { characters in
@@ -50,13 +50,13 @@ extension ByteWriter {
         bytes.withUnsafeBytes { writeValue($0) }
     }
 
-    /// Appends the [bytes] or [value] that is null.
+    /// Appends a null [bytes] or [value].
     @inlinable
     public mutating func writeNull() {
         write(Int32(-1))
     }
 
-    /// Appends the [value] that is not set.
+    /// Appends an unset [value].
     @inlinable
     public mutating func writeUnset() {
         write(Int32(-2))
@@ -81,7 +81,7 @@ extension ByteWriter {
         for text in list.prefix(count) { writeString(text) }
     }
 
-    /// Appends a [string map], in the order of its keys so that the same map makes the same bytes.
+    /// Appends a [string map], sorted by key so that the output is deterministic.
     public mutating func writeStringMap(_ map: [String: String]) {
         let keys = map.keys.sorted().prefix(Int(UInt16.max))
         write(UInt16(truncatingIfNeeded: keys.count))
@@ -91,7 +91,7 @@ extension ByteWriter {
         }
     }
 
-    /// Appends a [string multimap], in the order of its keys.
+    /// Appends a [string multimap], sorted by key.
     public mutating func writeStringMultimap(_ map: [String: [String]]) {
         let keys = map.keys.sorted().prefix(Int(UInt16.max))
         write(UInt16(truncatingIfNeeded: keys.count))
@@ -101,7 +101,7 @@ extension ByteWriter {
         }
     }
 
-    /// Appends a [bytes map], in the order of its keys; nil values are null.
+    /// Appends a [bytes map], sorted by key. Nil values are null.
     public mutating func writeBytesMap(_ map: [String: [UInt8]?]) {
         let keys = map.keys.sorted().prefix(Int(UInt16.max))
         write(UInt16(truncatingIfNeeded: keys.count))
@@ -123,7 +123,7 @@ extension ByteWriter {
         write(endpoint.port)
     }
 
-    /// How many bytes of `characters` a [string] can hold without cutting a character in two.
+    /// Returns how many bytes of `characters` fit in a [string] without splitting a character.
     private static func shortTextByteCount(_ characters: UnsafeBufferPointer<UInt8>) -> Int {
         let limit = Int(UInt16.max)
         guard characters.count > limit else { return characters.count }

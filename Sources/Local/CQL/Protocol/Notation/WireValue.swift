@@ -1,6 +1,6 @@
-/// Where a value lies in a message's body: offset and byte count, or the marks for null and unset.
+/// The location of a value in a message body, or a marker for null or unset.
 ///
-/// A plain pair of integers, so that a request with many values costs no allocation.
+/// It is a plain pair of integers, so a request with many values needs no allocation.
 public struct WireValue: Equatable, Sendable {
     @usableFromInline let start: Int32
     @usableFromInline let length: Int32
@@ -14,9 +14,9 @@ public struct WireValue: Equatable, Sendable {
     public static var null: WireValue { WireValue(offset: 0, byteCount: -1) }
     public static var unset: WireValue { WireValue(offset: 0, byteCount: -2) }
 
-    /// Where the value starts in the body.
+    /// The offset in the body.
     @inlinable public var offset: Int { Int(start) }
-    /// How many bytes it has; −1 for null, −2 for unset.
+    /// The size in bytes; −1 for null, −2 for unset.
     @inlinable public var byteCount: Int { Int(length) }
     @inlinable public var isNull: Bool { length == -1 }
     @inlinable public var isUnset: Bool { length == -2 }
@@ -24,7 +24,7 @@ public struct WireValue: Equatable, Sendable {
 }
 
 extension RawSpan {
-    /// Borrows the bytes of a value of this body; nothing for null and unset, or when the value is not of this body.
+    /// Borrows the bytes of a value in this body. The result is empty if the value is null, unset or out of bounds.
     @_lifetime(copy self)
     @inlinable
     @inline(__always)
@@ -35,20 +35,20 @@ extension RawSpan {
         return extracting(value.offset..<(value.offset &+ value.byteCount))
     }
 
-    /// Copies the bytes of a value out; nil for null and unset.
+    /// Copies the bytes of a value. Returns nil for null and unset.
     public func array(of value: WireValue) -> [UInt8]? {
         guard value.hasBytes else { return nil }
         return bytes(of: value).withUnsafeBytes { [UInt8]($0) }
     }
 
-    /// The text of a value.
+    /// Decodes a value as text.
     ///
-    /// - Throws: a protocol error when the bytes are not UTF-8.
+    /// - Throws: a protocol error if the bytes are not UTF-8.
     public func text(of value: WireValue) throws(ProtocolError) -> String {
         try bytes(of: value).validatedText()
     }
 
-    /// All bytes as text.
+    /// Decodes the entire span as UTF-8.
     func validatedText() throws(ProtocolError) -> String {
         let text: String? = withUnsafeBytes { bytes in
             bytes.withMemoryRebound(to: UInt8.self) { String(validating: $0, as: UTF8.self) }

@@ -20,25 +20,25 @@ public struct QueryFlags: OptionSet, Hashable, Sendable {
     @inlinable public static var keyspace: QueryFlags { QueryFlags(rawValue: 0x80) }
     @inlinable public static var nowInSeconds: QueryFlags { QueryFlags(rawValue: 0x100) }
 
-    /// What a version of the protocol knows; other bits are ignored, as Cassandra does.
+    /// The flags that a protocol version defines. Other bits are ignored, as in Cassandra.
     @inlinable
     static func known(_ version: ProtocolVersion) -> QueryFlags {
         QueryFlags(rawValue: version.hasKeyspaceAndNow ? 0x1FF : 0x7F)
     }
 }
 
-/// What goes with a QUERY, an EXECUTE or a BATCH: levels, options, and where the bound values lie.
+/// The parameters of a QUERY, EXECUTE or BATCH: consistency levels, options, and the location of the bound values.
 ///
-/// Hot: one for every request. It holds no array and no text; values, paging state and keyspace stay in the body.
+/// Hot: one per request. It holds no arrays or strings; values, paging state and keyspace stay in the body.
 public struct QueryParameters: Equatable, Sendable {
     public var consistency: Consistency
     public var flags: QueryFlags
-    /// SERIAL unless the request says otherwise.
+    /// Defaults to SERIAL.
     public var serialConsistency: Consistency
     public var valueCount: Int
-    /// Where the first value (or, with names, the first name) starts in the body.
+    /// The offset in the body of the first value, or of the first name if values are named.
     public var valuesOffset: Int
-    /// Rows a page; all at once when it is 0 or less, which is also what requests have that do not ask for pages.
+    /// Rows per page. Zero or less disables paging, which is the default.
     public var pageSize: Int32
     public var pagingState: WireValue
     /// Microseconds since 1970; `QueryParameters.noTimestamp` when the request leaves it to the coordinator.
@@ -67,13 +67,13 @@ public struct QueryParameters: Equatable, Sendable {
     @inlinable public var skipsMetadata: Bool { flags.contains(.skipMetadata) }
     @inlinable public var hasNames: Bool { flags.contains(.namesForValues) }
 
-    /// Walks the values; the parameters' own body must be handed to it.
+    /// A cursor over the values. It must be used with the body that these parameters were read from.
     @inlinable
     public var values: ValueCursor {
         ValueCursor(offset: valuesOffset, count: valueCount, hasNames: hasNames)
     }
 
-    /// Reads the parameters at the reader's place and checks that every value lies in the body.
+    /// Reads the parameters and checks that every value is within the body.
     @inlinable
     @inline(__always)
     public init(reading reader: inout ByteReader, version: ProtocolVersion) throws(ProtocolError) {
@@ -87,21 +87,21 @@ public struct QueryParameters: Equatable, Sendable {
                 reader.rest, count: valueCount, hasNames: flags.contains(.namesForValues), version: version)
             _ = try reader.readRun(byteCount, "values")
         }
-        // Values and skipped metadata are all that most requests carry.
+        // Most requests have only values and the skip-metadata flag.
         guard flags.rawValue & ~0x43 != 0 else { return }
         try readRareParts(&reader)
     }
 
-    /// How many bytes the values at the front of `body` take, when all of them lie inside it.
+    /// Returns the total size of the values at the front of `body`, and checks their bounds.
     ///
-    /// Loads straight from the span, because this loop is most of the cost of a request.
+    /// Loads directly from the span, because this loop dominates the cost of decoding a request.
     @inlinable
     static func byteCountOfValues(
         _ body: RawSpan, count: Int, hasNames: Bool, version: ProtocolVersion
     ) throws(ProtocolError) -> Int {
         let end: Int = body.byteCount
         var (offset, left): (Int, Int) = (0, count)
-        // Values that have bytes and no names, up to the first that is different or is not all there.
+        // Fast path for unnamed values. It stops at the first one that is null, unset or truncated.
         let last: Int = hasNames ? -1 : end &- 4
         while left > 0, offset <= last {
             let stored = unsafe body.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt32.self)
@@ -145,7 +145,7 @@ public struct QueryParameters: Equatable, Sendable {
         }
         if flags.contains(.pagingState) { pagingState = try reader.locateBytes() }
         if flags.contains(.serialConsistency) {
-            // Whether it is a serial level matters to conditional statements only, so they check it.
+            // Only conditional statements need this to be a serial level, so they validate it.
             serialConsistency = try reader.readConsistency()
         }
         if flags.contains(.defaultTimestamp) {

@@ -4,17 +4,17 @@ public import Primitives
 /// A value that a client binds to a marker.
 public enum BoundValue: Equatable, Sendable {
     case null
-    /// Leaves the column as it is; sent as null before v4, which has no such value.
+    /// Leaves the column unchanged. Sent as null before v4, which introduced it.
     case unset
     case bytes([UInt8])
 }
 
-/// What a client asks for besides the statement; the mirror of `QueryParameters`.
+/// The options that a client sends with a statement. The client-side counterpart of `QueryParameters`.
 public struct QueryOptions: Equatable, Sendable {
     public var consistency: Consistency
     public var serialConsistency: Consistency?
     public var skipsMetadata = false
-    /// Rows a page; nil for everything at once.
+    /// Rows per page. Nil disables paging.
     public var pageSize: Int32?
     public var pagingState: [UInt8]?
     /// Microseconds since 1970.
@@ -28,7 +28,7 @@ public struct QueryOptions: Equatable, Sendable {
         self.consistency = consistency
     }
 
-    /// Appends the parameters with values that `writeValues` appends, one [value] for each of `valueCount`.
+    /// Appends the parameters. `writeValues` must append `valueCount` [value]s.
     ///
     /// Hot in load generators: nothing is allocated.
     @inlinable
@@ -48,7 +48,7 @@ public struct QueryOptions: Equatable, Sendable {
         if present.rawValue & ~0x43 != 0 { writeRareParts(into: &writer, present: present) }
     }
 
-    /// Appends the parameters with values, and with their names when there are any.
+    /// Appends the parameters with the values and their optional names.
     public func write(
         into writer: inout ByteWriter, version: ProtocolVersion, values: [BoundValue], names: [String]? = nil
     ) {
@@ -60,7 +60,7 @@ public struct QueryOptions: Equatable, Sendable {
         }
     }
 
-    /// Appends what follows the statements of a BATCH.
+    /// Appends the parameters that follow the statements of a BATCH.
     public func writeBatchPart(into writer: inout ByteWriter, version: ProtocolVersion) {
         let allowed: QueryFlags = [.serialConsistency, .defaultTimestamp, .keyspace, .nowInSeconds]
         let present = flags(version).intersection(allowed)
@@ -102,7 +102,7 @@ public struct QueryOptions: Equatable, Sendable {
     }
 }
 
-/// A statement of a BATCH on its way to a server.
+/// A statement in a BATCH that a client sends.
 public struct BatchedStatement: Equatable, Sendable {
     public enum Statement: Equatable, Sendable {
         case text(String)
@@ -165,7 +165,7 @@ extension ByteWriter {
         options.write(into: &self, version: version, values: values)
     }
 
-    /// Appends what comes before the parameters of an EXECUTE.
+    /// Appends the part of an EXECUTE that precedes its parameters.
     public mutating func writeExecuteStart(
         statementID: [UInt8], resultMetadataID: [UInt8] = [], version: ProtocolVersion
     ) {

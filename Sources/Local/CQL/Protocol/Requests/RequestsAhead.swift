@@ -1,11 +1,11 @@
-/// A glance at the EXECUTE requests that wait behind the one at hand, to have memory fetched for them.
+/// Looks ahead at the EXECUTE requests queued after the current one, so that their data can be prefetched.
 ///
-/// It judges nothing: it passes over what it does not understand, and what it finds may be refused when it has its turn.
+/// It validates nothing. It skips what it does not understand, and a request that it finds may be rejected later.
 ///
-/// Hot: once per request of a connection that sends many at a time.
+/// Hot: once per request on a connection that pipelines many requests.
 public struct RequestsAhead {
     public struct Execution {
-        /// The 16 bytes of the statement's identifier.
+        /// The 16-byte statement ID.
         public let statementID: UnsafeRawBufferPointer
         @usableFromInline let values: UnsafeRawBufferPointer
 
@@ -15,7 +15,7 @@ public struct RequestsAhead {
             self.values = values
         }
 
-        /// The bytes of a bound value; nil when it has none, or is not all there.
+        /// Returns the bytes of a bound value, or nil if it is null, unset or truncated.
         @inlinable
         public func value(_ index: Int) -> UnsafeRawBufferPointer? {
             var (offset, left): (Int, Int) = (0, index)
@@ -35,10 +35,10 @@ public struct RequestsAhead {
     @usableFromInline let envelopes: UnsafeRawBufferPointer
     @usableFromInline let hasResultMetadataID: Bool
     @usableFromInline let flagsByteCount: Int
-    /// How far it has looked.
+    /// The offset of the next envelope to inspect.
     public var offset = 0
 
-    /// - Parameter envelopes: one behind the other; the last need not be whole.
+    /// - Parameter envelopes: consecutive envelopes. The last one may be incomplete.
     @inlinable
     public init(_ envelopes: UnsafeRawBufferPointer, version: ProtocolVersion) {
         self.envelopes = envelopes
@@ -68,7 +68,8 @@ public struct RequestsAhead {
         offset = envelopes.count
     }
 
-    /// An identifier, perhaps that of the result, the level, flags, the number of values, values (specification of v5, 4.1.6).
+    /// Parses the statement ID, optional result metadata ID, consistency, flags and value count (v5 specification,
+    /// 4.1.6).
     @inlinable
     @inline(__always)
     func execution(_ body: UnsafeRawPointer, _ length: Int) -> Execution? {
@@ -78,7 +79,7 @@ public struct RequestsAhead {
             place &+= 2 &+ Int(UInt16(bigEndian: unsafe body.loadUnaligned(fromByteOffset: place, as: UInt16.self)))
         }
         place &+= 2 &+ flagsByteCount &+ 2
-        // Values, and no names.
+        // Require values without names.
         guard place <= length, unsafe body.load(fromByteOffset: place &- 3, as: UInt8.self) & 0x41 == 0x01 else {
             return nil
         }

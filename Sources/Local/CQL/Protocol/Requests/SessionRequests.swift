@@ -20,10 +20,10 @@ public struct StartupRequest: Equatable, Sendable {
     /// Whether the client wants an OVERLOADED error instead of back-pressure.
     public var throwsOnOverload: Bool { options["THROW_ON_OVERLOAD"] == "1" }
 
-    /// Checks the language version, and finds out the compression.
+    /// Checks the CQL version and returns the requested compression.
     ///
-    /// - Throws: a protocol error with Cassandra's words when the version is missing or too old, or the compression is
-    ///   not to be had.
+    /// - Throws: a protocol error with Cassandra's message if the version is missing or too old, or the compression is
+    ///   unsupported.
     public func validated(version: ProtocolVersion) throws(ProtocolError) -> Compression {
         guard let language = options["CQL_VERSION"] else {
             throw ProtocolError("Missing value CQL_VERSION in STARTUP message")
@@ -48,7 +48,7 @@ public struct StartupRequest: Equatable, Sendable {
     }
 }
 
-/// A REGISTER: the events that a connection wants to be told of.
+/// A REGISTER: the event types that a connection subscribes to.
 public struct RegisterRequest: Equatable, Sendable {
     public var types: [EventType]
 

@@ -2,7 +2,7 @@ public import Primitives
 
 /// A QUERY: a statement's text and its parameters.
 ///
-/// Hot: holds places in the body and integers only.
+/// Hot: holds only integers and offsets into the body.
 public struct QueryRequest: Equatable, Sendable {
     public var query: WireValue
     public var parameters: QueryParameters
@@ -15,12 +15,12 @@ public struct QueryRequest: Equatable, Sendable {
     }
 }
 
-/// An EXECUTE: the identifier of a prepared statement and its parameters.
+/// An EXECUTE: a prepared statement's ID and its parameters.
 ///
-/// Hot: holds places in the body and integers only.
+/// Hot: holds only integers and offsets into the body.
 public struct ExecuteRequest: Equatable, Sendable {
     public var statementID: WireValue
-    /// What the client believes the result columns to be; null before v5.
+    /// The ID of the result metadata that the client has cached. Null before v5.
     public var resultMetadataID: WireValue
     public var parameters: QueryParameters
 
@@ -33,7 +33,7 @@ public struct ExecuteRequest: Equatable, Sendable {
     }
 }
 
-/// A PREPARE: a statement's text and, from v5 on, the keyspace that it is meant for.
+/// A PREPARE: a statement's text and, from v5 on, an optional keyspace.
 public struct PrepareRequest: Equatable, Sendable {
     public var query: WireValue
     /// Null when the request names none.
@@ -49,27 +49,27 @@ public struct PrepareRequest: Equatable, Sendable {
     }
 }
 
-/// How a BATCH is carried out.
+/// The type of a BATCH.
 public enum BatchType: UInt8, Sendable, CaseIterable {
     case logged = 0
     case unlogged = 1
     case counter = 2
 }
 
-/// One statement of a BATCH: text or a prepared identifier, and where its values lie.
+/// One statement of a BATCH: its text or prepared statement ID, and the location of its values.
 public struct BatchEntry: Equatable, Sendable {
-    /// Whether `queryOrID` is a prepared identifier instead of a statement's text.
+    /// Whether `queryOrID` is a prepared statement ID rather than text.
     public var isPrepared: Bool
     public var queryOrID: WireValue
     public var valueCount: Int
     public var valuesOffset: Int
 
-    /// Walks the values of this statement in the body of the batch.
+    /// A cursor over this statement's values in the body of the batch.
     public var values: ValueCursor {
         ValueCursor(offset: valuesOffset, count: valueCount, hasNames: false)
     }
 
-    /// Reads one entry and checks that every value lies in the body.
+    /// Reads one entry and checks that every value is within the body.
     init(reading reader: inout ByteReader, version: ProtocolVersion) throws(ProtocolError) {
         let kind = try reader.readByte("the kind of a query in a BATCH message")
         switch kind {
@@ -88,9 +88,9 @@ public struct BatchEntry: Equatable, Sendable {
     }
 }
 
-/// A BATCH: its type, its parameters, and where its statements lie.
+/// A BATCH: its type, its parameters, and the location of its statements.
 ///
-/// Hot: the whole message is checked once on decoding; the entries are then walked with `BatchCursor`.
+/// Hot: decoding validates the entire message once. `BatchCursor` then iterates over the entries.
 public struct BatchRequest: Equatable, Sendable {
     public var type: BatchType
     public var statementCount: Int
@@ -110,13 +110,13 @@ public struct BatchRequest: Equatable, Sendable {
         self.parameters = try QueryParameters(reading: &reader, version: version)
     }
 
-    /// Walks the statements.
+    /// Returns a cursor over the statements.
     public func statements(version: ProtocolVersion) -> BatchCursor {
         BatchCursor(offset: statementsOffset, remaining: statementCount, version: version)
     }
 }
 
-/// Walks the statements of a BATCH in its body.
+/// Iterates over the statements in the body of a BATCH.
 public struct BatchCursor: Sendable {
     public private(set) var offset: Int
     public private(set) var remaining: Int
@@ -128,7 +128,7 @@ public struct BatchCursor: Sendable {
         self.version = version
     }
 
-    /// The next statement; nil after the last, or when `body` is not the batch's own.
+    /// Returns the next statement, or nil after the last one or if `body` does not match the batch.
     public mutating func next(in body: RawSpan) -> BatchEntry? {
         guard remaining > 0, offset >= 0, offset <= body.byteCount else { return nil }
         var reader = ByteReader(body)

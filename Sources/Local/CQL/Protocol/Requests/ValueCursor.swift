@@ -1,7 +1,7 @@
-/// Walks the bound values of a request in its body, one `WireValue` at a time.
+/// Iterates over the bound values in a request body, one `WireValue` at a time.
 ///
-/// Hot: used for every bound value. It holds three integers; the body is handed to every step, and each step checks its
-/// bounds again, so that a wrong body gives an end and never a wrong read.
+/// Hot: used for every bound value. It holds only integers, so the body is passed to every call. Each call checks its
+/// bounds again, so a wrong body ends the iteration instead of causing an out-of-bounds read.
 public struct ValueCursor: Sendable {
     @usableFromInline var position: Int
     @usableFromInline var left: Int
@@ -15,9 +15,8 @@ public struct ValueCursor: Sendable {
         self.hasNames = hasNames
     }
 
-    /// Where the next value starts.
+    /// The offset of the next value.
     @inlinable public var offset: Int { position }
-    /// How many values are left.
     @inlinable public var remaining: Int { left }
     /// The name of the value that `next` returned last, when values have names.
     @inlinable public var name: WireValue { lastName }
@@ -39,7 +38,7 @@ public struct ValueCursor: Sendable {
         return WireValue(offset: start, byteCount: count)
     }
 
-    /// Locates all values that are left; for callers that are not hot.
+    /// Locates all remaining values. Not for hot paths.
     public func all(in body: RawSpan) -> [WireValue] {
         var cursor = self
         var found: [WireValue] = []
@@ -47,7 +46,7 @@ public struct ValueCursor: Sendable {
         return found
     }
 
-    /// Locates and copies all names that are left; empty when values have no names.
+    /// Copies all remaining names. Empty if the values are unnamed.
     public func names(in body: RawSpan) throws(ProtocolError) -> [String] {
         guard hasNames else { return [] }
         var cursor = self
@@ -56,7 +55,7 @@ public struct ValueCursor: Sendable {
         return found
     }
 
-    /// Locates the name in front of the next value; false, and an end, when it is not there.
+    /// Locates the name before the next value. If it is truncated, ends the iteration and returns false.
     @usableFromInline
     mutating func readName(in body: RawSpan) -> Bool {
         guard position >= 0, body.byteCount &- position >= 2 else { return stop() != nil }

@@ -1,6 +1,6 @@
 public import DataModel
 
-/// What kind of write failed, as drivers' retry policies want to know.
+/// The kind of write that failed, which drivers' retry policies use.
 public enum WriteType: String, Sendable, CaseIterable {
     case simple = "SIMPLE"
     case batch = "BATCH"
@@ -26,7 +26,7 @@ public enum FailureReason: UInt16, Sendable, CaseIterable {
     case invalidRouting = 9
     case coordinatorBehind = 10
 
-    /// The reason with a wire code; an unknown code is an unknown reason.
+    /// Decodes a wire code. An unrecognized code becomes `.unknown`.
     public init(code: UInt16) {
         self = FailureReason(rawValue: code) ?? .unknown
     }
@@ -59,7 +59,7 @@ public struct ReplicaFailure: Hashable, Sendable {
     }
 }
 
-/// An error as a client sees it: a code, one sentence, and what the code's payload says.
+/// An error as a client sees it: a code, a message, and the fields specific to that code.
 public enum CQLError: Error, Equatable, Sendable {
     case serverError(message: String)
     case protocolError(message: String)
@@ -87,7 +87,7 @@ public enum CQLError: Error, Equatable, Sendable {
     case unauthorized(message: String)
     case invalid(message: String)
     case configError(message: String)
-    /// `table` is empty when it is the keyspace that exists.
+    /// `table` is empty if the keyspace already exists.
     case alreadyExists(message: String, keyspace: String, table: String)
     case unprepared(message: String, statementID: [UInt8])
 

@@ -1,11 +1,11 @@
 import DataModel
 public import Primitives
 
-/// The body of an ERROR message (protocol specification, section 9), in both directions.
+/// Encodes and decodes the body of an ERROR message (protocol specification, section 9).
 extension CQLError {
-    /// The same error as a connection of `version` can be told it.
+    /// Converts the error for a connection of `version`.
     ///
-    /// Old versions lack some codes; a failure is then told as the time-out or invalid request nearest to it.
+    /// Old versions lack some codes. Such a failure becomes the closest timeout or invalid request error.
     public func converted(for version: ProtocolVersion) -> CQLError {
         switch self {
         case .readFailure(let message, let consistency, let received, let required, _, let isDataPresent)
@@ -88,7 +88,7 @@ extension CQLError {
         }
     }
 
-    /// Reads the body of an ERROR; a code that nobody knows becomes a server error with its message.
+    /// Reads the body of an ERROR. An unknown code becomes a server error with the same message.
     public init(reading reader: inout ByteReader, version: ProtocolVersion) throws(ProtocolError) {
         let code = try reader.readInt("an error code")
         let message = try reader.readString()
@@ -131,7 +131,7 @@ extension CQLError {
         }
     }
 
-    /// The errors that count replicas.
+    /// Reads an error that reports replica counts.
     private static func readReplicaError(
         _ code: Int32, _ message: String, _ reader: inout ByteReader, _ version: ProtocolVersion
     ) throws(ProtocolError) -> CQLError {
@@ -177,7 +177,7 @@ extension CQLError {
         return type
     }
 
-    /// Reads a reason map, or (v4) a bare count, which becomes as many failures of unknown reason and address.
+    /// Reads a reason map, or in v4 a count, which becomes that many failures with unknown reason and address.
     private static func readFailures(
         _ reader: inout ByteReader, _ version: ProtocolVersion
     ) throws(ProtocolError) -> [ReplicaFailure] {

@@ -1,6 +1,6 @@
 public import DataModel
 
-/// Errors with the words that drivers, scripts and people know from Cassandra.
+/// Errors with Cassandra's messages, which drivers, scripts and users expect.
 extension CQLError {
     public static func unavailable(_ consistency: Consistency, required: Int, alive: Int) -> CQLError {
         .unavailable(
@@ -16,7 +16,7 @@ extension CQLError {
             received: Int32(clamping: received), required: Int32(clamping: required), type: type, contentions: nil)
     }
 
-    /// A lightweight transaction that ran out of time while others wanted the same partition.
+    /// A lightweight transaction that timed out under contention.
     public static func casTimeout(
         _ consistency: Consistency, received: Int, required: Int, contentions: Int
     ) -> CQLError {
@@ -84,7 +84,7 @@ extension CQLError {
             statementID: statementID)
     }
 
-    /// The counts, and who failed why, grouped by reason.
+    /// Formats the counts and the failed replicas, grouped by reason.
     private static func failureText(received: Int, failures: [ReplicaFailure]) -> String {
         var text = "Operation failed - received \(received) responses and \(failures.count) failures"
         var separator = ": "

@@ -9,7 +9,7 @@ public enum EventType: String, Sendable, CaseIterable {
     case traceComplete = "TRACE_COMPLETE"
 }
 
-/// A change of the schema, as a RESULT and as an EVENT carry it.
+/// A schema change, as reported in a RESULT or an EVENT.
 public struct SchemaChange: Hashable, Sendable {
     public enum Change: String, Sendable {
         case created = "CREATED"
@@ -35,7 +35,7 @@ public struct SchemaChange: Hashable, Sendable {
         self.target = target
     }
 
-    /// Appends the change; v3 has no functions, so it is told that their keyspace was updated.
+    /// Appends the change. v3 has no function events, so they are reported as an update of the keyspace.
     public func write(into writer: inout ByteWriter, version: ProtocolVersion) {
         switch target {
         case .keyspace: writeStart("KEYSPACE", into: &writer)
@@ -98,7 +98,7 @@ public struct SchemaChange: Hashable, Sendable {
     }
 }
 
-/// Something that a server tells without having been asked, on stream −1.
+/// A message that a server pushes on stream −1.
 public enum Event: Hashable, Sendable {
     public enum TopologyChange: String, Sendable {
         case newNode = "NEW_NODE"
@@ -115,7 +115,7 @@ public enum Event: Hashable, Sendable {
     case status(StatusChange, InetEndpoint)
     case schema(SchemaChange)
 
-    /// The stream of everything that a server pushes.
+    /// The stream ID of all events.
     public static let stream: Int16 = -1
 
     public var type: EventType {

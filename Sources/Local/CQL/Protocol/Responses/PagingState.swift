@@ -1,15 +1,15 @@
 import Primitives
 
-/// Where a query goes on after a page: opaque to clients, understood by every node.
+/// The position at which a query resumes after a page. Opaque to clients, and understood by every node.
 ///
 ///     format version (1) · key length (vint) · key · mark length (vint) · mark · remaining (vint)
 ///     · remaining in partition (vint) · CRC-32C of everything before (4)
 ///
-/// It does not depend on the protocol version, so that a client may go on with another one.
+/// It is independent of the protocol version, so a client may resume with a different version.
 public struct PagingState: Equatable, Sendable {
-    /// The key of the partition of the last row; empty when the query is about one partition.
+    /// The partition key of the last row. Empty for a single-partition query.
     public var partitionKey: [UInt8]
-    /// What marks the last row inside its partition, usually its clustering columns; empty for none.
+    /// The position of the last row in its partition, usually its clustering key. Empty if there is none.
     public var rowMark: [UInt8]
     /// Rows that the query may still return.
     public var remaining: Int
@@ -24,7 +24,7 @@ public struct PagingState: Equatable, Sendable {
     }
 
     private static let formatVersion: UInt8 = 1
-    /// What every state that is damaged, of another format or made up is answered with.
+    /// The error for a paging state that is corrupt, forged or in another format.
     public static let invalid = ProtocolError("Invalid value for the paging state")
 
     public var encoded: [UInt8] {
@@ -41,9 +41,9 @@ public struct PagingState: Equatable, Sendable {
         return writer.array()
     }
 
-    /// Reads the state that a client sent back.
+    /// Decodes the state that a client sent back.
     ///
-    /// - Throws: a protocol error when it is not one of ours.
+    /// - Throws: a protocol error if it is not a valid Martlet paging state.
     public init(decoding bytes: RawSpan) throws(ProtocolError) {
         guard bytes.byteCount >= 5 else { throw PagingState.invalid }
         let end = bytes.byteCount - 4

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What stands in front of a response's message when the header's flags say so.
+/// The optional fields that precede a response's message, as indicated by the header flags.
 public struct ResponsePrefix: Equatable, Sendable {
     public var tracingID: UUID?
     public var warnings: [String]
@@ -14,7 +14,7 @@ public struct ResponsePrefix: Equatable, Sendable {
 
     public static let none = ResponsePrefix()
 
-    /// The flags that announce this prefix on a connection of `version`.
+    /// Returns the header flags for this prefix on a connection of `version`.
     public func flags(_ version: ProtocolVersion) -> FrameFlags {
         var flags: FrameFlags = []
         if tracingID != nil { flags.insert(.tracing) }
@@ -24,7 +24,7 @@ public struct ResponsePrefix: Equatable, Sendable {
         return flags
     }
 
-    /// Appends the parts that `flags` names.
+    /// Appends the fields that `flags` selects.
     public func write(into writer: inout ByteWriter, flags: FrameFlags) {
         if flags.contains(.tracing), let tracingID { writer.write(tracingID) }
         if flags.contains(.warnings) { writer.writeStringList(warnings) }
@@ -39,8 +39,7 @@ public struct ResponsePrefix: Equatable, Sendable {
 }
 
 extension Envelope {
-    /// A response without the tracing ID, warnings and custom payload in front of its message; unchanged if these
-    /// are malformed.
+    /// Returns the response without its tracing ID, warnings and custom payload, or unchanged if these are malformed.
     package func withoutPrefix() -> Envelope {
         var reader = ByteReader(body.bytes)
         guard (try? ResponsePrefix(reading: &reader, flags: header.flags)) != nil else { return self }
@@ -50,9 +49,9 @@ extension Envelope {
         return Envelope(header: plain, body: UnsafeRawBufferPointer(rebasing: body[reader.offset...]))
     }
 
-    /// The body of a request without the custom payload that may stand in front of its message.
+    /// Returns the body of a request without its optional custom payload.
     ///
-    /// A request's tracing flag announces nothing in the body. Hot: one test of a flag for nearly every request.
+    /// A request's tracing flag adds nothing to the body. Hot: a single flag test for nearly every request.
     @inlinable
     public func requestBody() throws(ProtocolError) -> UnsafeRawBufferPointer {
         guard header.flags.contains(.customPayload) else { return body }
@@ -83,14 +82,14 @@ public struct PreparedResult: Equatable, Sendable {
     public var result: ReceivedMetadata
 }
 
-/// A Rows result, as a client reads it: the metadata, and where the rows lie in the body.
+/// A Rows result, as a client reads it: the metadata and the location of the rows in the body.
 public struct RowsResult: Equatable, Sendable {
     public var metadata: ReceivedMetadata
     public var rowCount: Int
-    /// Where the first value of the first row starts in the body of the response.
+    /// The offset of the first row in the response body.
     public var rowsOffset: Int
 
-    /// Walks all values of all rows, row by row; the response's whole body must be handed to it.
+    /// A cursor over all values, row by row. It must be used with the entire response body.
     public var values: ValueCursor {
         ValueCursor(offset: rowsOffset, count: rowCount &* metadata.columnCount, hasNames: false)
     }
@@ -126,7 +125,7 @@ public enum Response: Equatable, Sendable {
     case authChallenge([UInt8]?)
     case authSuccess([UInt8]?)
 
-    /// Decodes a response's body; offsets in the result count from the body's start.
+    /// Decodes a response body. Offsets in the result are relative to the start of the body.
     public static func decode(
         _ header: FrameHeader, _ body: RawSpan
     ) throws(ProtocolError) -> (prefix: ResponsePrefix, response: Response) {

@@ -24,19 +24,19 @@ public struct ResultFlags: OptionSet, Hashable, Sendable {
         self.rawValue = rawValue
     }
 
-    /// All columns are of one table, which is named once.
+    /// All columns belong to one table, which is named once.
     public static var globalTable: ResultFlags { ResultFlags(rawValue: 0x01) }
     public static var hasMorePages: ResultFlags { ResultFlags(rawValue: 0x02) }
     public static var noMetadata: ResultFlags { ResultFlags(rawValue: 0x04) }
-    /// The columns are not those that the client believes in (v5).
+    /// The columns differ from the client's cached metadata (v5).
     public static var metadataChanged: ResultFlags { ResultFlags(rawValue: 0x08) }
 }
 
-/// The columns of a result, encoded once for every version of the protocol and reused for every response.
+/// The columns of a result, encoded once for each protocol version and reused for every response.
 ///
-/// Made when a statement is planned. Writing it into a response copies bytes and allocates nothing.
+/// Created when a statement is planned. Writing it to a response copies bytes and allocates nothing.
 public struct ResultMetadata: Sendable, Equatable {
-    /// Behind one reference: every result passes it on.
+    /// A single reference, because the metadata is passed along with every result.
     private final class Encoded: Sendable {
         let columns: [ColumnSpecification]
         let id: [UInt8]
@@ -50,7 +50,7 @@ public struct ResultMetadata: Sendable, Equatable {
             self.id = ResultMetadata.identifier(of: columns)
             self.isOneTable = ResultMetadata.isOneTable(columns)
             self.v3 = ResultMetadata.encode(columns, version: .v3)
-            // Most columns look the same in every version; then the versions share one array.
+            // Most columns encode identically in every version, in which case the versions share one array.
             let v4 = ResultMetadata.encode(columns, version: .v4)
             self.v4 = v4 == v3 ? v3 : v4
             let v5 = ResultMetadata.encode(columns, version: .v5)
@@ -61,7 +61,7 @@ public struct ResultMetadata: Sendable, Equatable {
     private let encoded: Encoded
 
     public var columns: [ColumnSpecification] { encoded.columns }
-    /// The identifier that v5 clients keep: MD5 over names and types, 16 bytes.
+    /// The result metadata ID that v5 clients cache: the MD5 of the names and types.
     public var id: [UInt8] { encoded.id }
 
     /// The metadata of statements that return no rows.
@@ -73,7 +73,8 @@ public struct ResultMetadata: Sendable, Equatable {
 
     public static func == (left: ResultMetadata, right: ResultMetadata) -> Bool { left.columns == right.columns }
 
-    /// The column specifications as they stand behind flags, count and paging state, table name included.
+    /// Returns the encoded column specifications, including the table name, that follow the flags, count and paging
+    /// state.
     public func encodedColumns(_ version: ProtocolVersion) -> [UInt8] {
         switch version {
         case .v3: encoded.v3
@@ -85,10 +86,10 @@ public struct ResultMetadata: Sendable, Equatable {
     /// Appends the metadata of a Rows result.
     ///
     /// - Parameters:
-    ///   - pagingState: where the next page starts; nil after the last.
-    ///   - isSkipped: whether the client asked to leave the columns out.
-    ///   - isChanged: whether the client's identifier is not ours, so that it gets the columns and the new identifier
-    ///     whatever it asked for; ignored before v5.
+    ///   - pagingState: where the next page starts; nil for the last page.
+    ///   - isSkipped: whether the client asked to omit the columns.
+    ///   - isChanged: whether the client's metadata ID is stale. It then gets the columns and the new ID regardless of
+    ///     `isSkipped`. Ignored before v5.
     public func write(
         into writer: inout ByteWriter, version: ProtocolVersion, pagingState: [UInt8]? = nil, isSkipped: Bool = false,
         isChanged: Bool = false
@@ -114,7 +115,7 @@ public struct ResultMetadata: Sendable, Equatable {
         return columns.allSatisfy { $0.keyspace == first.keyspace && $0.table == first.table }
     }
 
-    /// Encodes specifications, with one table name in front when all are of one table.
+    /// Encodes column specifications. The table name is written only once if all columns share it.
     static func encode(_ columns: [ColumnSpecification], version: ProtocolVersion) -> [UInt8] {
         var writer = ByteWriter()
         let isOneTable = isOneTable(columns)
@@ -146,7 +147,7 @@ public struct ResultMetadata: Sendable, Equatable {
 /// The bind markers of a prepared statement.
 public struct PreparedMetadata: Sendable, Equatable {
     public var columns: [ColumnSpecification]
-    /// For each column of the partition key, the marker that gives it; empty unless every one has a marker.
+    /// The marker index for each partition key column. Empty unless all of them are bound by markers.
     public var partitionKeyIndexes: [UInt16]
 
     public init(columns: [ColumnSpecification], partitionKeyIndexes: [UInt16] = []) {
@@ -188,9 +189,9 @@ public struct ReceivedMetadata: Sendable, Equatable {
     public var flags: ResultFlags
     public var columnCount: Int
     public var pagingState: [UInt8]?
-    /// The new identifier when the server says that the columns have changed (v5).
+    /// The new metadata ID, if the server reports that the columns have changed (v5).
     public var changedID: [UInt8]?
-    /// Empty when the server left them out.
+    /// Empty if the server omitted them.
     public var columns: [ColumnSpecification]
 
     public init(reading reader: inout ByteReader) throws(ProtocolError) {
@@ -204,14 +205,14 @@ public struct ReceivedMetadata: Sendable, Equatable {
 }
 
 extension ByteReader {
-    /// Reads a column count that some server could mean.
+    /// Reads a column count and checks that it is in range.
     mutating func readColumnCount() throws(ProtocolError) -> Int {
         let count = Int(try readInt("the column count"))
         guard count >= 0, count <= Int(UInt16.max) else { throw ProtocolError("Invalid column count: \(count)") }
         return count
     }
 
-    /// Reads column specifications, and the table's name in front of them when they share one.
+    /// Reads column specifications, preceded by the table name if they share one.
     mutating func readColumns(_ count: Int, isOneTable: Bool) throws(ProtocolError) -> [ColumnSpecification] {
         var keyspace = ""
         var table = ""

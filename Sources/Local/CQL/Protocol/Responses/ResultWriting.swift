@@ -9,7 +9,7 @@ public enum ResultKind: Int32, Sendable {
     case schemaChange = 5
 }
 
-/// Where a Rows result keeps its row count, to be filled in when all rows are written.
+/// The offset of the row count in a Rows result, which is filled in after all rows are written.
 public struct RowCountPlace: Sendable {
     @usableFromInline let offset: Int
 
@@ -27,10 +27,9 @@ extension ByteWriter {
         write(ResultKind.void.rawValue)
     }
 
-    /// Appends the head of a Rows result.
+    /// Appends the header of a Rows result.
     ///
-    /// Afterwards each value of each row is appended with `writeValue` or `writeNull`, and `endRows` says how many rows
-    /// there are.
+    /// Then append each value of each row with `writeValue` or `writeNull`, and call `endRows` with the row count.
     public mutating func beginRows(
         _ metadata: ResultMetadata, version: ProtocolVersion, pagingState: [UInt8]? = nil, isSkipped: Bool = false,
         isChanged: Bool = false
@@ -43,8 +42,8 @@ extension ByteWriter {
         return place
     }
 
-    /// Like `beginRows`, for a result whose paging state is known only when its rows are written: the rows are appended
-    /// to another writer, `rows`, without any head.
+    /// Appends a complete Rows result whose rows were written to the separate writer `rows`. Use it when the paging
+    /// state is known only after the rows are written.
     public mutating func writeRows(
         _ metadata: ResultMetadata, version: ProtocolVersion, pagingState: [UInt8]?, isSkipped: Bool, isChanged: Bool,
         rowCount: Int, rows: borrowing ByteWriter
@@ -100,9 +99,9 @@ extension ByteWriter {
     }
 }
 
-/// What a server says that it supports.
+/// The options in a SUPPORTED response.
 public enum SupportedOptions {
-    /// The options of every server of this protocol; a server adds its own.
+    /// The options that every server reports. A server may add more.
     public static func standard(languageVersion: String) -> [String: [String]] {
         [
             "CQL_VERSION": [languageVersion],

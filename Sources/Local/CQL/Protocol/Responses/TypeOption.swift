@@ -1,15 +1,15 @@
 public import DataModel
 public import Primitives
 
-/// Column types as [option]s of a result's metadata (protocol specification, section 4.2.5.2).
+/// Encodes column types as the [option]s of result metadata (protocol specification, section 4.2.5.2).
 ///
-/// A type that is newer than the connection's version, and a vector in every version, is written as the option `custom`
-/// with the name of Cassandra's marshalling class. The wire does not tell frozen from not: what is read is frozen.
+/// Vectors, and types newer than the connection's version, are written as `custom` with Cassandra's marshal class name.
+/// The encoding does not record whether a type is frozen, so decoded types are always frozen.
 public enum TypeOption {
-    /// How deep a type that somebody sends may be nested.
+    /// The maximum nesting depth of a received type.
     static let maximumDepth: Int = 32
 
-    /// The option's number, and the first version that has it; nil for a type that is always written as `custom`.
+    /// Returns the option ID and the first version that has it, or nil for a type that is always written as `custom`.
     static func number(of type: CQLType) -> (code: UInt16, since: ProtocolVersion)? {
         switch type {
         case .ascii: (0x01, .v3)
@@ -41,7 +41,6 @@ public enum TypeOption {
         }
     }
 
-    /// Appends a type.
     public static func write(_ type: CQLType, into writer: inout ByteWriter, version: ProtocolVersion) {
         guard let option = number(of: type), version >= option.since else {
             writer.write(UInt16(0))
@@ -69,7 +68,6 @@ public enum TypeOption {
         }
     }
 
-    /// Reads a type.
     public static func read(_ reader: inout ByteReader) throws(ProtocolError) -> CQLType {
         try read(&reader, depth: 0)
     }
@@ -95,7 +93,7 @@ public enum TypeOption {
         }
     }
 
-    /// The type that a class name stands for; a name that we cannot read stays a custom type.
+    /// Resolves a marshal class name. A name that cannot be parsed remains a custom type.
     private static func customType(_ className: String) -> CQLType {
         do {
             return try MarshalClassName.parse(className).type.frozen
