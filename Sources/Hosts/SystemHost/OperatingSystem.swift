@@ -5,23 +5,23 @@ import Primitives
 
 /// The operating system as a `Host`: NIO event loops, sockets, POSIX files and the clocks.
 ///
-/// The only target that touches any of them. The process makes one and shuts it down at its end.
+/// This is the only target that uses any of them. The process creates one instance and shuts it down before it exits.
 package final class OperatingSystem: Sendable {
-    /// What a node or a client is given.
+    /// The host to pass to a node or a client.
     package let host: Host
     private let group: MultiThreadedEventLoopGroup
     private let threads: BlockingThreads
     private let disk: SystemDisk
 
-    /// Starts the loops; the threads for the disk start when they are needed.
+    /// Starts the loops. Disk threads start on demand.
     ///
     /// - Parameters:
-    ///   - loopCount: one for each shard, each a thread of its own.
-    ///   - diskThreadCount: how many blocking calls run at once. By default as many that reads are not kept waiting by what
-    ///     each shard writes meanwhile, which waits for the disk.
-    ///   - securing: what encrypts streams; without it none can be.
-    ///   - passwords: what works out the hashes of passwords; without it nobody can be asked for one.
-    ///   - objects: makes the S3 service; without it backups go only to folders.
+    ///   - loopCount: one loop for each shard, each with a dedicated thread.
+    ///   - diskThreadCount: the maximum number of concurrent blocking calls. The default is large enough that reads do
+    ///     not queue behind the shards' blocked writes.
+    ///   - securing: the TLS implementation. Without it, connections cannot be encrypted.
+    ///   - passwords: the password hasher. Without it, password authentication is unavailable.
+    ///   - objects: creates the S3 service. Without it, backups can go only to directories.
     package init(
         loopCount: Int, diskThreadCount: Int? = nil, securing: (any ChannelSecuring)? = nil,
         passwords: (any PasswordHashing)? = nil, objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil
@@ -42,9 +42,9 @@ package final class OperatingSystem: Sendable {
             background: SystemBackground(), loops: loops, passwords: passwords, objects: objects?(time, entropy))
     }
 
-    /// Closes all connections, ends all threads and lets go of all folders. Nothing of the host may be used afterwards.
+    /// Closes all connections, stops all threads and releases all directory locks. The host must not be used afterward.
     package func shutdown() async {
-        // The only error is that it was shut down before, which is what is wanted.
+        // The only possible error is that the group is already shut down.
         try? await group.shutdownGracefully()
         disk.unlockDirectories()
         await disk.logThread.shutdown()

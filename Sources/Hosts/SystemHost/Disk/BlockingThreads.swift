@@ -2,33 +2,33 @@ import CSystemCalls
 import Environment
 import Glibc
 
-/// A fixed pool of threads for what must not run on a loop: calls that block, such as those for files, and long sums.
+/// A bounded thread pool for work that must not run on a loop: blocking calls such as file I/O, and long computations.
 ///
-/// A thread starts when there is work and none is idle, and stays until the pool is shut down.
+/// A thread starts when there is work and none is idle, and lives until the pool is shut down.
 ///
-/// `Sendable` is unchecked because all state is only touched with `lock` held.
+/// `Sendable` is unchecked because all state is accessed only with `lock` held.
 package final class BlockingThreads: @unchecked Sendable {
     package enum Purpose: Sendable {
         case blockingCalls
         /// Network transfers of backups, which may block for minutes.
         case transfers
-        /// Work that keeps a processor busy, and may wait for everything else.
+        /// CPU-bound work that runs at low priority.
         case patientWork
     }
 
-    /// A closure that is put into an array as it is gets a box of its own.
+    /// Wraps the closure, because storing one directly in an array allocates an extra box.
     private struct Job {
         let run: @Sendable () -> Void
     }
 
     private let purpose: Purpose
     private let lock: UnsafeMutablePointer<pthread_mutex_t>
-    /// Not a condition: whoever signals one may have to wait for a thread that was woken before and has no processor yet.
+    /// A semaphore, because signaling a condition variable can block on a previously woken thread that has no CPU yet.
     private let work: UnsafeMutablePointer<sem_t>
     private let limit: Int
     private var jobs: [Job] = []
     private var nextJob = 0
-    /// Threads that sleep, and that nobody has woken.
+    /// The number of sleeping threads that have not been woken.
     private var idleCount = 0
     private var threads: [pthread_t] = []
     private var isStopping = false
@@ -59,7 +59,7 @@ package final class BlockingThreads: @unchecked Sendable {
         return try result.get()
     }
 
-    /// Runs `job` on a thread of the pool; nobody waits for it.
+    /// Runs `job` on a thread of the pool without waiting for it.
     func submit(_ job: @escaping @Sendable () -> Void) {
         pthread_mutex_lock(lock)
         var isTaken = false
@@ -75,17 +75,17 @@ package final class BlockingThreads: @unchecked Sendable {
             }
         }
         pthread_mutex_unlock(lock)
-        // Woken before the lock is free, a thread would go to sleep again for that.
+        // Wake the thread after unlocking, or it would immediately block on the lock.
         if wakes { sem_post(work) }
-        // With no thread to be had the caller waits: slower, and nothing is lost.
+        // If no thread is available, run the job on the caller's thread. That is slower, but loses no work.
         if !isTaken { job() }
     }
 
-    /// Finishes what was submitted and ends the threads.
+    /// Finishes the submitted jobs and stops the threads.
     func shutdown() async {
         let ending: [pthread_t] = stop()
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
-            // A thread that cannot join itself does the waiting.
+            // Join on a separate thread, because a thread cannot join itself.
             let joiner = Joiner(threads: ending) { continuation.resume() }
             if !joiner.start() { continuation.resume() }
         }
@@ -102,7 +102,7 @@ package final class BlockingThreads: @unchecked Sendable {
         return ending
     }
 
-    /// With the lock held. False when the system has no thread to give.
+    /// Starts a thread, or returns false if the system cannot create one. The lock must be held.
     private func startThread() -> Bool {
         var thread = pthread_t()
         let context: UnsafeMutableRawPointer = Unmanaged.passRetained(self).toOpaque()
@@ -129,7 +129,7 @@ package final class BlockingThreads: @unchecked Sendable {
         return true
     }
 
-    /// The life of one thread.
+    /// The main function of a pool thread.
     private func serve() {
         while let job = takeJob() { job.run() }
     }
@@ -154,7 +154,7 @@ package final class BlockingThreads: @unchecked Sendable {
     }
 }
 
-/// Waits for threads to end, on a thread of its own.
+/// Joins threads on a dedicated thread.
 private final class Joiner: Sendable {
     private let threads: [pthread_t]
     private let done: @Sendable () -> Void

@@ -1,11 +1,11 @@
 import Glibc
 import Synchronization
 
-/// A file descriptor that several threads use: closed when it was given up and the last use has ended, so that a late
-/// use never meets a descriptor that means another file by then.
+/// A file descriptor shared by several threads. It is closed only after `close` is called and the last use has ended,
+/// so a late use never sees a number that was reused for another file.
 final class Descriptor: Sendable {
     let number: Int32
-    /// Bit 0: given up; bit 1: closed; the rest counts uses.
+    /// Bit 0: close requested; bit 1: closed; the remaining bits count active uses.
     private let state = Atomic<UInt64>(0)
 
     init(number: Int32) {
@@ -16,7 +16,7 @@ final class Descriptor: Sendable {
         if state.load(ordering: .relaxed) & 2 == 0 { Glibc.close(number) }
     }
 
-    /// Begins a use; false when the descriptor was given up. To be followed by `endUse` when true.
+    /// Starts a use, which must be ended with `endUse`. Returns false instead if `close` has been called.
     func beginUse() -> Bool {
         let before: UInt64 = state.wrappingAdd(4, ordering: .acquiring).oldValue
         if before & 1 == 0 { return true }
@@ -29,7 +29,7 @@ final class Descriptor: Sendable {
         if after == 1 { closeOnce() }
     }
 
-    /// Gives the descriptor up.
+    /// Closes the descriptor once all active uses have ended.
     func close() {
         let after: UInt64 = state.bitwiseOr(1, ordering: .acquiringAndReleasing).newValue
         if after == 1 { closeOnce() }

@@ -2,7 +2,7 @@ import Environment
 import Glibc
 
 extension DiskError {
-    /// What an error number of the system means for a path.
+    /// Converts an `errno` value to an error for a path.
     static func system(_ code: Int32, _ path: String) -> DiskError {
         switch code {
         case ENOENT: .notFound(path: path)
@@ -12,19 +12,19 @@ extension DiskError {
         }
     }
 
-    /// The last error of this thread.
+    /// Converts the current thread's `errno`.
     static func last(_ path: String) -> DiskError {
         system(errno, path)
     }
 }
 
-/// The system's words for an error number.
+/// Returns the system's message for an `errno` value.
 func systemReason(_ code: Int32) -> String {
     guard let text = strerror(code) else { return "error \(code)" }
     return String(cString: text)
 }
 
-/// Repeats a call as long as a signal interrupts it.
+/// Retries a call while it fails with `EINTR`.
 func retrying<Number: SignedInteger>(_ call: () -> Number) -> Number {
     while true {
         let result: Number = call()
@@ -32,7 +32,7 @@ func retrying<Number: SignedInteger>(_ call: () -> Number) -> Number {
     }
 }
 
-/// Fills `target` from `offset` on, or up to the end of the file; returns how many bytes there were.
+/// Reads at `offset` until `target` is full or the file ends. Returns the number of bytes read.
 func readFully(
     _ descriptor: Int32, into target: UnsafeMutableRawBufferPointer, at offset: Int, path: String
 ) throws(DiskError) -> Int {
@@ -56,13 +56,12 @@ func writeFully(
         let part = UnsafeRawBufferPointer(rebasing: bytes[done...])
         let count: Int = retrying { pwrite(descriptor, part.baseAddress, part.count, off_t(offset + done)) }
         if count < 0 { throw .last(path) }
-        // A write of nothing without an error would repeat for ever.
+        // A zero-byte write without an error would loop forever.
         if count == 0 { throw .system(EIO, path) }
         done += count
     }
 }
 
-/// The size of an open file.
 func sizeOfFile(_ descriptor: Int32, path: String) throws(DiskError) -> Int {
     var status = stat()
     if fstat(descriptor, &status) != 0 { throw .last(path) }

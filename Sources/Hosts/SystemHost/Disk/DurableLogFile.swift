@@ -4,27 +4,27 @@ import Glibc
 import Primitives
 import Synchronization
 
-/// A log file whose writes go past the page cache and are durable when they return; where the file system refuses
-/// that, they are plain writes followed by a sync.
+/// A log file whose writes bypass the page cache and are durable on completion. If the file system rejects direct I/O,
+/// it uses plain writes followed by a sync.
 ///
-/// `Sendable` is unchecked because `write`, `staging` and `direct` are only touched by the one write that is under way, which
-/// `isWriting` guards; all else is constant.
+/// `Sendable` is unchecked because only the single write in progress, guarded by `isWriting`, accesses `write`,
+/// `staging` and `direct`. Everything else is constant.
 final class DurableLogFile: LogFile, @unchecked Sendable {
     static let pageByteCount = 4_096
-    /// Memory beyond this is given back after a write.
+    /// A larger staging buffer is freed after the write.
     private static let keptByteCount = 1 << 20
 
     let byteCount: Int
     private let path: String
     private let descriptor: Descriptor
     private let threads: BlockingThreads
-    /// One thread, so that a write which is begun at the end of another wakes nobody.
+    /// A single thread, so that a write started on completion of another needs no wakeup.
     private let writer: BlockingThreads
     private let isWriting = Atomic<Bool>(false)
     private var write: (bytes: UnsafeRawBufferPointer, offset: Int, observer: any DurableWriteObserver)?
-    /// Nil when the file system refuses direct writes.
+    /// Nil if the file system rejects direct writes.
     private var direct: Descriptor?
-    /// Memory aligned as direct writes want it.
+    /// A buffer aligned for direct I/O.
     private var staging: UnsafeMutableRawBufferPointer
 
     init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads, writer: BlockingThreads) {
@@ -93,7 +93,7 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
                 return try writeFully(file.number, source, at: offset, path: path)
             } catch {
                 guard case .failed(_, EINVAL, _) = error else { throw error }
-                // The file system opened the file so and cannot write so.
+                // The file system allowed opening the file for direct I/O, but rejects direct writes.
                 direct = nil
             }
         }

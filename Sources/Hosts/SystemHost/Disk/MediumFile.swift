@@ -3,15 +3,15 @@ import Environment
 import Glibc
 import Primitives
 
-/// A file that is read past the page cache: what comes is what the disk has, and what others have in memory stays
-/// there. Where the file system refuses such reads they are plain ones.
+/// A file read with direct I/O, so that reads return what is on the device and do not evict cached pages. If the file
+/// system rejects direct I/O, it uses plain reads.
 final class MediumFile: DiskFile {
     private static let pageByteCount = 4_096
 
     let byteCount: Int
     private let path: String
     private let descriptor: Descriptor
-    /// Nil when the file system refuses direct reads.
+    /// Nil if the file system rejects direct reads.
     private let direct: Descriptor?
     private let threads: BlockingThreads
 
@@ -35,13 +35,13 @@ final class MediumFile: DiskFile {
                 return try read(wanted, at: offset, direct.number)
             } catch {
                 guard case .failed(_, EINVAL, _) = error else { throw error }
-                // The file system opened the file so and cannot read so.
+                // The file system allowed opening the file for direct I/O, but rejects direct reads.
                 return try readBytes(descriptor.number, count, at: offset, path: path)
             }
         }
     }
 
-    /// Reads whole pages, as direct reads must, and gives back what was wanted of them.
+    /// Reads entire pages, as direct I/O requires, and returns the requested part.
     private func read(_ count: Int, at offset: Int, _ number: Int32) throws(DiskError) -> [UInt8] {
         let page: Int = MediumFile.pageByteCount
         let start: Int = offset / page * page
@@ -54,7 +54,7 @@ final class MediumFile: DiskFile {
             let read: Int = retrying { pread(number, part.baseAddress, part.count, off_t(start + done)) }
             if read < 0 { throw .last(path) }
             done += read
-            // The last page of the file is shorter; nothing can be read from within a page.
+            // A partial page is the end of the file, and a direct read cannot start within a page.
             if read == 0 || read % page != 0 { break }
         }
         let end: Int = min(done, offset + count - start)

@@ -3,10 +3,10 @@ import Environment
 import Glibc
 import Primitives
 
-/// A log file that is mapped into memory: storing is a copy, and the system has the bytes when the process dies.
+/// A memory-mapped log file. A store is a memory copy, and the kernel keeps the bytes if the process dies.
 ///
-/// `Sendable` is unchecked because the mapping never moves while the object lives, and callers store to ranges that do
-/// not overlap; all else is constant.
+/// `Sendable` is unchecked because the mapping never moves while the object lives, and callers store to disjoint
+/// ranges. Everything else is constant.
 final class StoredLogFile: LogFile, @unchecked Sendable {
     private static let pieceByteCount: Int = 2 << 20
 
@@ -28,7 +28,8 @@ final class StoredLogFile: LogFile, @unchecked Sendable {
     }
 
     deinit {
-        // Whoever lets go of the file last may be a loop, and this waits for all who touch memory for the first time.
+        // Unmap on the pool: the last reference may be released on a loop, and `munmap` waits for concurrent page
+        // faults.
         let (place, byteCount): (UInt, Int) = (UInt(bitPattern: memory), byteCount)
         threads.submit { munmap(UnsafeMutableRawPointer(bitPattern: place), byteCount) }
     }
@@ -44,18 +45,19 @@ final class StoredLogFile: LogFile, @unchecked Sendable {
 
     func makeReady(_ range: Range<Int>) async {
         let pages: Range<Int> = range.clamped(to: 0..<byteCount)
-        // The memory stays while the call is under way: `self` is kept.
+        // Capturing `self` keeps the mapping alive during the call.
         await threads.run { [self] in unsafe martlet_populate(memory + pages.lowerBound / 4_096 * 4_096, pages.count) }
     }
 
     func sync() async throws(DiskError) {
         try await use { [byteCount] (number: Int32, path: String) throws(DiskError) in
-            // Piece by piece: whatever else needs the disk, a store into a page that is on its way too, waits for one at most.
+            // Write back in chunks, so that other I/O, including a store to a page under writeback, waits for at most
+            // one chunk.
             for offset in stride(from: 0, to: byteCount, by: StoredLogFile.pieceByteCount) {
                 let status: Int32 = martlet_write_back(number, off_t(offset), off_t(StoredLogFile.pieceByteCount), 1)
                 if status != 0 { throw .system(-status, path) }
             }
-            // Linux takes what was stored through a shared mapping for dirty pages of the file.
+            // On Linux, stores through a shared mapping are dirty pages of the file, so `fdatasync` covers them.
             if retrying({ fdatasync(number) }) != 0 { throw .last(path) }
         }
     }

@@ -3,12 +3,12 @@ import Environment
 import Glibc
 import Synchronization
 
-/// Files and folders of the operating system: POSIX calls on a pool of threads.
+/// The operating system's file system, accessed with POSIX calls on a thread pool.
 final class SystemDisk: Disk {
     private let threads: BlockingThreads
-    /// For durable writes into logs, which do not stand in line with other calls.
+    /// A dedicated thread for durable log writes, so that they do not queue behind other calls.
     let logThread = BlockingThreads(limit: 1)
-    /// Descriptors of locked folders: the system frees the locks when they are closed.
+    /// The descriptors of locked directories. Closing one releases its lock.
     private let locks = Mutex<[(path: String, descriptor: Int32)]>([])
 
     init(threads: BlockingThreads) {
@@ -23,7 +23,7 @@ final class SystemDisk: Disk {
                 if mkdir(made, 0o755) == 0 { continue }
                 let code: Int32 = errno
                 if code != EEXIST { throw .system(code, made) }
-                // Something has the name: fine when it is a folder.
+                // The name exists, which is fine if it is a directory.
                 guard try kindOfEntry(made) == .directory else { throw .alreadyExists(path: made) }
             }
         }
@@ -65,7 +65,7 @@ final class SystemDisk: Disk {
 
     func link(_ source: String, to target: String) async throws(DiskError) {
         try await threads.run { () throws(DiskError) in
-            // Of what a symbolic link leads to, and not of the link, which leads nowhere once that is gone.
+            // Link the target of a symbolic link. The symbolic link itself would dangle once its target is removed.
             if linkat(AT_FDCWD, source, AT_FDCWD, target, AT_SYMLINK_FOLLOW) == 0 { return }
             throw errno == EEXIST ? .alreadyExists(path: target) : .last(source)
         }
@@ -103,7 +103,7 @@ final class SystemDisk: Disk {
             let number: Int32 = retrying { Glibc.open(path, flags | O_CLOEXEC, permissions) }
             if number < 0 { throw .last(path) }
             let descriptor = Descriptor(number: number)
-            // A folder can be opened for reading, and then nothing works.
+            // Opening a directory for reading succeeds, but every read would fail.
             if try kindOfEntry(path) == .directory { throw .system(EISDIR, path) }
             let byteCount: Int = try sizeOfFile(number, path: path)
             if case .readFromMedium = mode {
@@ -129,7 +129,7 @@ final class SystemDisk: Disk {
 
     func lockDirectory(_ path: String) async throws(DiskError) {
         let descriptor: Int32 = try await threads.run { () throws(DiskError) in
-            // The folder itself is locked, so that no file appears in it.
+            // Lock the directory itself, so that it needs no lock file.
             let descriptor: Int32 = retrying { Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
             if descriptor < 0 { throw .last(path) }
             if retrying({ flock(descriptor, LOCK_EX | LOCK_NB) }) == 0 { return descriptor }
@@ -147,7 +147,7 @@ final class SystemDisk: Disk {
         if let descriptor { Glibc.close(descriptor) }
     }
 
-    /// Lets go of every folder that was locked.
+    /// Releases all directory locks.
     func unlockDirectories() {
         let descriptors: [Int32] = locks.withLock { locks in
             let taken: [Int32] = locks.map(\.descriptor)
@@ -158,7 +158,7 @@ final class SystemDisk: Disk {
     }
 }
 
-/// What is at a path; nil when nothing is.
+/// Returns the kind of entry at a path, or nil if it does not exist.
 private func kindOfEntry(_ path: String) throws(DiskError) -> DiskEntryKind? {
     var status = stat()
     if stat(path, &status) != 0 {
@@ -169,7 +169,7 @@ private func kindOfEntry(_ path: String) throws(DiskError) -> DiskEntryKind? {
     return status.st_mode & S_IFMT == S_IFDIR ? .directory : .file(byteCount: Int(status.st_size))
 }
 
-/// Opens a log file and makes it `byteCount` bytes long, with room on the disk for all of them.
+/// Opens a log file, sets its size to `byteCount`, and preallocates its space.
 private func prepareLog(_ path: String, byteCount: Int, access: LogAccess) throws(DiskError) -> Descriptor {
     guard byteCount > 0 else { throw .system(EINVAL, path) }
     var isNew = true
@@ -183,7 +183,7 @@ private func prepareLog(_ path: String, byteCount: Int, access: LogAccess) throw
     do throws(DiskError) {
         try resizeLog(number, to: byteCount, access: access, path: path)
     } catch {
-        // Half a file would keep the room that somebody now needs.
+        // Do not let a partial file hold on to scarce disk space.
         if isNew { unlink(path) }
         throw error
     }
@@ -198,11 +198,11 @@ private func resizeLog(
     if size > byteCount {
         if retrying({ ftruncate(descriptor, off_t(byteCount)) }) != 0 { throw .last(path) }
     } else {
-        // Reserving first fails early on a full disk. File systems that cannot are served by zeros.
+        // Preallocating first fails early on a full disk. File systems that do not support it are filled with zeros.
         let status: Int32 = martlet_reserve(descriptor, off_t(size), off_t(byteCount - size))
         if status == -ENOSPC || status == -EDQUOT { throw .system(-status, path) }
-        // A durable write into room that was only reserved changes metadata too, which makes its sync dear. Syncs of
-        // stored bytes are rare: there the zeros would only be written twice.
+        // A durable write to space that is only preallocated also updates metadata, which makes its sync expensive.
+        // Mapped logs are rarely synced, so zero-filling them would only write everything twice.
         if access == .durable || status < 0 { try writeZeros(descriptor, size..<byteCount, path: path) }
     }
     if retrying({ fdatasync(descriptor) }) != 0 { throw .last(path) }

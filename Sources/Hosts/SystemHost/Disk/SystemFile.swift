@@ -9,11 +9,11 @@ final class SystemFile: DiskFile {
     private let descriptor: Descriptor
     private let threads: BlockingThreads
     private let size: Atomic<Int>
-    /// Up to where the disk has been told to take what was written in a row.
+    /// The offset up to which writeback of sequential writes has been started.
     private let begun = Atomic<Int>(0)
 
-    /// How much may wait in memory for the disk. Files of a gigabyte that are only synced at their end would make every other
-    /// sync wait for them.
+    /// The limit on dirty data before writeback starts. A gigabyte file that is synced only at the end would delay
+    /// every other sync.
     private static let unwrittenLimit: Int = 4 << 20
 
     init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads) {
@@ -37,7 +37,7 @@ final class SystemFile: DiskFile {
         guard target.count > 0 else { return 0 }
         let count: Int = martlet_read_cached(descriptor.number, target.baseAddress, target.count, off_t(offset))
         if count < 0 { return nil }
-        // A short read is either the end of the file or the end of what is in memory.
+        // A short read means either the end of the file or the end of the cached data.
         return count == target.count || offset + count >= byteCount ? count : nil
     }
 
@@ -56,7 +56,7 @@ final class SystemFile: DiskFile {
         }
     }
 
-    /// Lets the disk begin with what is long enough, and waits for the piece before it.
+    /// Starts writeback once enough dirty data has accumulated, and waits for the previous chunk.
     private func writeBack(_ number: Int32, upTo end: Int) throws(DiskError) {
         let start: Int = begun.load(ordering: .acquiring)
         let limit: Int = SystemFile.unwrittenLimit

@@ -1,9 +1,9 @@
 package import Environment
 import Glibc
 
-/// Directories for data that nobody keeps.
+/// Temporary directories.
 package enum TemporaryDirectory {
-    /// Makes an empty one in `TMPDIR`, or in `/tmp`, that only this user may enter, and returns its path.
+    /// Creates an empty directory that only this user can access, in `TMPDIR` or `/tmp`, and returns its path.
     package static func make() throws(DiskError) -> String {
         let named: String = getenv("TMPDIR").map { String(cString: $0) } ?? ""
         let parent: String = named.isEmpty ? "/tmp" : named
@@ -12,7 +12,7 @@ package enum TemporaryDirectory {
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Removes one with all that is in it. What cannot be removed is left to the system's own cleanup.
+    /// Removes a directory recursively. Anything that cannot be removed is left to the system's cleanup.
     package static func remove(_ path: String, on disk: any Disk) async {
         // Tried first, so that a symbolic link is removed and not followed.
         if (try? await disk.remove(path)) != nil { return }

@@ -2,14 +2,14 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// Calls back on a loop once it has looked at all its sockets: a pipe to itself, which is one of them.
+/// Runs a callback on a loop after the loop has polled all its sockets, by writing to a self-pipe.
 ///
-/// `Sendable` is unchecked because everything but the making is done on the loop.
+/// `Sendable` is unchecked because everything except initialization runs on the loop.
 final class LoopBell: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 
     private let eventLoop: any EventLoop
-    /// Where a byte is written that the loop then finds; negative when there is no pipe (any more).
+    /// The write end of the pipe. Negative if the pipe is not open.
     private var descriptor: Int32 = -1
     private var reaction: (@Sendable () -> Void)?
 
@@ -20,7 +20,7 @@ final class LoopBell: ChannelInboundHandler, @unchecked Sendable {
 
     private func open() {
         var ends: [Int32] = [-1, -1]
-        // Without descriptors work goes on, and looks at the sockets when all of it is done.
+        // Without a pipe, work still runs, but sockets are polled only after all of it has finished.
         guard pipe(&ends) == 0 else { return }
         let (input, output): (Int32, Int32) = (ends[0], ends[1])
         _ = fcntl(input, F_SETFD, FD_CLOEXEC)
@@ -42,7 +42,7 @@ final class LoopBell: ChannelInboundHandler, @unchecked Sendable {
             }
     }
 
-    /// Runs `reaction` behind everything that the sockets have brought by then.
+    /// Runs `reaction` after the pending socket events have been handled.
     func ring(_ reaction: @escaping @Sendable () -> Void) {
         var byte: UInt8 = 1
         guard descriptor >= 0, write(descriptor, &byte, 1) == 1 else { return eventLoop.execute(reaction) }

@@ -2,14 +2,14 @@ import Environment
 import NIOCore
 import Synchronization
 
-/// What is to run on a loop: in the order in which it came, and with looks at the sockets in between.
+/// The FIFO job queue of a loop. It runs jobs in time slices (turns) and polls the sockets between them.
 ///
 ///     jobs ─▶ a turn: jobs for a while ─▶ LoopBell ─▶ sockets, timers ─▶ the next turn
 ///
-/// An event loop runs all jobs that it has before it looks at its sockets, and long work that yields is a job again at once:
-/// without turns, one long read or merge would keep all clients of a shard waiting to its end.
+/// An event loop runs all its jobs before it polls its sockets, and long work that yields is immediately queued again.
+/// Without turns, one long read or compaction would block all clients of a shard until it finished.
 ///
-/// `Sendable` is unchecked because what no lock protects is only touched on the loop.
+/// `Sendable` is unchecked because state that no lock protects is accessed only on the loop.
 final class LoopQueue: @unchecked Sendable {
     enum Job {
         case closure(@Sendable () -> Void)
@@ -19,13 +19,13 @@ final class LoopQueue: @unchecked Sendable {
 
     private struct Arrived {
         var jobs: [Job] = []
-        /// Whether a turn will come that takes them.
+        /// Whether a turn is scheduled that will run them.
         var isExpected = false
     }
 
-    /// How long jobs run before the sockets are looked at; a job that takes longer is not interrupted.
+    /// The bounds on the length of a turn. A job that takes longer is not interrupted.
     private static let turnNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
-    /// For how long after the last bytes of a connection more are expected.
+    /// How long after the last read from any connection the loop expects more input.
     private static let alertNanoseconds: UInt64 = 100_000_000
 
     private let eventLoop: any EventLoop
@@ -34,7 +34,7 @@ final class LoopQueue: @unchecked Sendable {
     private let arrived = Mutex(Arrived())
     private var taken: [Job] = []
     private var next = 0
-    /// When a connection brought bytes last, by the coarse clock.
+    /// When a connection last delivered input, by the coarse clock.
     var lastReadNanoseconds: UInt64 = 0
 
     init(eventLoop: any EventLoop, watch: StallWatch) {
@@ -52,10 +52,10 @@ final class LoopQueue: @unchecked Sendable {
         if isIdle { eventLoop.execute { self.runTurn() } }
     }
 
-    /// While clients are there a turn is as long as the sockets took before it: short beside few requests, which then hardly
-    /// wait, and half of all time beside many.
+    /// Runs one turn. While clients are active, it lasts as long as the preceding socket handling. Under light load
+    /// turns are short and requests barely wait; under heavy load jobs get half of the time.
     ///
-    /// - Parameter paused: when the turn before ended with jobs left.
+    /// - Parameter paused: when the previous turn ended with jobs left.
     private func runTurn(after paused: UInt64? = nil) {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds
@@ -65,7 +65,8 @@ final class LoopQueue: @unchecked Sendable {
         let end: UInt64 = began &+ min(max(share, bounds.lowerBound), bounds.upperBound)
         let latest: UInt64 = began &+ bounds.upperBound
         while hasMore() {
-            // Jobs that came together, as those of the requests of one read, run together unless that takes long.
+            // Jobs that arrived together, such as those for the requests of one read, run together unless that takes
+            // too long.
             if began >= (next == 0 ? end : latest) { return bell.ring { [began] in self.runTurn(after: began) } }
             var job = Job.done
             swap(&job, &taken[next])
@@ -77,7 +78,8 @@ final class LoopQueue: @unchecked Sendable {
         }
     }
 
-    /// Takes what has arrived when all before it has run; false when there is nothing, and the next job starts a turn.
+    /// Dequeues newly arrived jobs once all earlier ones have run. Returns false if there are none; the next job then
+    /// starts a turn.
     private func hasMore() -> Bool {
         if next < taken.count { return true }
         taken.removeAll(keepingCapacity: taken.capacity <= 4_096)
@@ -102,7 +104,7 @@ final class LoopQueue: @unchecked Sendable {
     }
 }
 
-/// Runs the jobs of tasks on a loop, under the name of the work that they belong to.
+/// Runs task jobs on a loop, labeled with the name of the work that they belong to.
 final class LoopExecutor: TaskExecutor {
     let name: StaticString
     private let queue: LoopQueue

@@ -2,16 +2,16 @@ import Environment
 import NIOCore
 import Synchronization
 
-/// The jobs that a loop is to run later, in a heap in which each knows its place. The event loop only hears of the earliest.
+/// The timers of a loop, in a heap whose entries know their index. Only the earliest is scheduled with the event loop.
 ///
-/// Nearly all timers are the deadlines of requests, and are cancelled. NIO searches all of its timers for one that is, so that a
-/// request would cost the more, the more of them are under way.
+/// Nearly all timers are request deadlines that get canceled. NIO cancels a timer with a linear search, so the cost of
+/// a request would grow with the number of requests in flight.
 final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
-    /// `Sendable` is unchecked because what changes does so under the lock of its owner, or once it has left the heap.
+    /// `Sendable` is unchecked because a timer is mutated only under its owner's lock, or after it has left the heap.
     private final class Timer: LoopTimer, @unchecked Sendable {
         let owner: LoopTimers
         var job: (@Sendable () -> Void)?
-        /// In the heap; negative once it has left it.
+        /// The index in the heap, or negative after removal.
         var place = -1
 
         init(_ owner: LoopTimers, _ job: @escaping @Sendable () -> Void) {
@@ -20,13 +20,13 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         }
 
         func cancel() {
-            // What the job holds goes outside of the lock: that may cancel others.
+            // Release the job outside the lock, because releasing its captures may cancel other timers.
             if owner.state.withLock({ $0.remove(at: place) }) != nil { job = nil }
         }
     }
 
     private struct Entry {
-        /// Those of the same moment run in the order in which they came.
+        /// Timers with the same deadline run in the order in which they were added.
         let order: (due: NIODeadline, number: UInt64)
         let timer: Timer
     }
@@ -34,7 +34,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
     private struct State {
         var heap: ContiguousArray<Entry> = []
         var addedCount: UInt64 = 0
-        /// When the event loop is going to call, the earliest last. No call is taken back: one may find nothing to do.
+        /// The pending event loop callbacks, earliest last. They are never canceled, so one may find nothing to do.
         var calls: [NIODeadline] = []
 
         mutating func add(_ timer: Timer, due: NIODeadline) {
@@ -53,7 +53,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
             return timer
         }
 
-        /// When the event loop has to call besides; nil when it does so early enough.
+        /// Records and returns the time of an additional callback, or nil if a pending one is early enough.
         mutating func takeMissingCall() -> NIODeadline? {
             guard !heap.isEmpty, heap[0].order.due < calls.last ?? .distantFuture else { return nil }
             calls.append(heap[0].order.due)
@@ -92,7 +92,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         self.watch = watch
     }
 
-    /// May be called from anywhere.
+    /// May be called from any thread.
     func add(after delay: TimeAmount, _ job: @escaping @Sendable () -> Void) -> any LoopTimer {
         let (timer, due): (Timer, NIODeadline) = (Timer(self, job), .now() + delay)
         askForCall(
@@ -126,7 +126,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         state.withLock { $0.heap.isEmpty || $0.heap[0].order.due > now ? nil : $0.remove(at: 0) }
     }
 
-    /// The loop is shutting down: no job runs any more.
+    /// Drops all timers, because the loop is shutting down.
     func didCancelScheduledCallback(eventLoop: some EventLoop) {
         state.withLock { $0.calls = [] }
         while let timer = takeFirst(dueAt: .distantFuture) { timer.job = nil }

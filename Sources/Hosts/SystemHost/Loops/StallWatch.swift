@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// Notices work that kept a loop from everything else for too long.
+/// Detects work that blocks a loop for too long.
 final class StallWatch: Sendable {
-    /// Beyond what work may take between two looks at the sockets, and what a busy machine takes a thread's processor away.
+    /// Well above both the length of a turn and the time for which a busy machine deschedules a thread.
     private static let limitNanoseconds: UInt64 = 10_000_000
 
     private let report = Hook<@Sendable (StaticString, Duration) -> Void>()

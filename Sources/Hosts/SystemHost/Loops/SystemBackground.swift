@@ -1,6 +1,6 @@
 import Environment
 
-/// Background work as tasks on the loop that they were given.
+/// Runs background work as tasks on the given loop.
 struct SystemBackground: Background {
     @discardableResult
     func run(

@@ -2,10 +2,10 @@ import Environment
 import Glibc
 import Synchronization
 
-/// Random bits of the system, fetched for many calls at once: ballots, batches and the draw for traces take some for each request.
+/// System randomness, fetched in batches, because ballots, batches and trace sampling need some for each request.
 final class SystemEntropy: Entropy {
     private struct Stock {
-        /// 256 bytes, the most that `getentropy` gives.
+        /// 256 bytes, the maximum for one `getentropy` call.
         var words: [UInt64] = Array(repeating: 0, count: 32)
         var leftCount = 0
     }
@@ -23,7 +23,7 @@ final class SystemEntropy: Entropy {
                 stock.leftCount = stock.words.count
             }
             stock.leftCount -= 1
-            // Passwords are made of it too.
+            // Erase the used word, because passwords are generated from it too.
             defer { stock.words[stock.leftCount] = 0 }
             return stock.words[stock.leftCount]
         }

@@ -10,7 +10,7 @@ final class SystemLoop: Loop {
     let queue: LoopQueue
     private let timers: LoopTimers
     private let executor: LoopExecutor
-    /// One for each name of work, kept as long as the loop: tasks hold them without owning them.
+    /// One for each work name. They live as long as the loop, because tasks hold unowned references to them.
     private let executors = Mutex<[UInt: LoopExecutor]>([:])
 
     init(index: Int, eventLoop: any EventLoop) {
@@ -26,7 +26,7 @@ final class SystemLoop: Loop {
 
     var taskExecutor: any TaskExecutor { executor }
 
-    /// The executor of the work that is called `name`.
+    /// Returns the executor for the work named `name`.
     func executor(for name: StaticString) -> any TaskExecutor {
         guard name.hasPointerRepresentation else { return executor }
         let key = UInt(bitPattern: name.utf8Start)
@@ -52,7 +52,7 @@ final class SystemLoop: Loop {
 }
 
 extension Duration {
-    /// The duration in nanoseconds, from 0 to half the range of the type.
+    /// The duration in nanoseconds, clamped to `0...Int64.max / 2`.
     var wholeNanoseconds: Int64 {
         let (seconds, attoseconds) = components
         if seconds < 0 || attoseconds < 0 { return 0 }

@@ -15,7 +15,7 @@ struct SystemTime: TimeSource {
         return UInt64(truncatingIfNeeded: now.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: now.tv_nsec)
     }
 
-    /// As `monotonicNanoseconds`, but some milliseconds behind and much cheaper.
+    /// Like `monotonicNanoseconds`, but much cheaper and up to a few milliseconds behind.
     static var coarseNanoseconds: UInt64 {
         var now = timespec()
         clock_gettime(CLOCK_MONOTONIC_COARSE, &now)
@@ -26,7 +26,7 @@ struct SystemTime: TimeSource {
         var seconds = time_t(shown)
         var parts = tm()
         guard gmtime_r(&seconds, &parts) != nil else { return 0 }
-        // The system finds out whether it is summer. Only a time that it has found gets a day of the week.
+        // Let `mktime` determine daylight saving time. It sets the weekday only on success.
         parts.tm_isdst = -1
         parts.tm_wday = -1
         let found: time_t = mktime(&parts)

@@ -1,29 +1,29 @@
 package import Environment
 package import NIOCore
 
-/// What makes keys and certificates ready; the process injects it, so that this layer knows no cryptography.
+/// Prepares keys and certificates. The process injects it, so that this layer has no dependency on cryptography.
 package protocol ChannelSecuring: Sendable {
-    /// May block on files.
+    /// May block on file I/O.
     ///
-    /// - Parameter seconds: the time since 1970, which certificates are held against.
+    /// - Parameter seconds: the current time in seconds since 1970, for checking certificate validity.
     func make(_ security: ServerSecurity, atSeconds seconds: Int64) throws(SecurityFault) -> any ChannelSecurity
     func make(_ security: ClientSecurity, atSeconds seconds: Int64) throws(SecurityFault) -> any ChannelSecurity
 }
 
-/// Stands between the socket of a channel and its connection.
+/// A TLS layer between a channel's socket and its connection.
 package protocol ChannelSecurity: TransportSecurity {
-    /// Adds its handlers to a channel that has none yet, on the loop of that. The last of them sends `ChannelReady` inwards
-    /// when bytes can pass, and errors that are a `NetworkError` when they never will.
+    /// Adds its handlers to an empty pipeline, on the channel's loop. The last handler fires an inbound `ChannelReady`
+    /// event when data can flow, or a `NetworkError` if it never will.
     ///
-    /// - Parameter timeout: how long the two sides may take to agree; nil for the usual.
+    /// - Parameter timeout: the handshake timeout, or nil for the default.
     func secure(_ channel: any Channel, within timeout: Duration?) throws
 }
 
-/// The two sides of a channel have agreed on keys, or on having none.
+/// The event for a completed TLS handshake, or for a connection accepted as plaintext.
 package struct ChannelReady: Sendable {
-    /// Such as TLSv1.3; nil for a plain stream.
+    /// Such as TLSv1.3. Nil for a plaintext connection.
     package let encryptionProtocol: String?
-    /// Who the other side is; nil when it has not shown that, or nobody has checked it.
+    /// The peer's certificate. Nil if none was presented or verified.
     package let peerCertificate: PeerCertificate?
 
     package init(encryptionProtocol: String?, peerCertificate: PeerCertificate? = nil) {

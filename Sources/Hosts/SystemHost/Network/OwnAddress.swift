@@ -1,16 +1,16 @@
 import Glibc
 
-/// The address at which other machines reach this one, where only one can be meant.
+/// Finds the address at which other machines can reach this one, if it is unambiguous.
 package enum OwnAddress {
-    /// Why there is none.
+    /// Why no address was found.
     package enum Fault: Error, Equatable {
         case none
         case several([String])
-        /// The system refused to list the interfaces.
+        /// The network interfaces could not be listed.
         case unlisted(reason: String)
     }
 
-    /// The IPv4 address of the only network interface beside loopback; without one, its IPv6 address.
+    /// Returns the IPv4 address of the only non-loopback interface, or else its IPv6 address.
     package static func find() throws(Fault) -> String {
         var first: UnsafeMutablePointer<ifaddrs>?
         guard getifaddrs(&first) == 0 else { throw .unlisted(reason: String(cString: strerror(errno))) }
@@ -27,7 +27,7 @@ package enum OwnAddress {
         return try choose(version4: found[AF_INET] ?? [], version6: found[AF_INET6] ?? [])
     }
 
-    /// Addresses of IPv6 that hold on one link only are no choice.
+    /// Picks the only candidate, ignoring link-local IPv6 addresses.
     package static func choose(version4: [String], version6: [String]) throws(Fault) -> String {
         let global: [String] = version6.filter { !$0.lowercased().hasPrefix("fe80:") }
         let choices: [String] = version4.isEmpty ? global : version4

@@ -2,19 +2,19 @@ import Environment
 import NIOCore
 import Primitives
 
-/// One TCP connection: the only handler of its channel, and what the owner sends through.
+/// A TCP connection: the channel's handler, through which the owner also sends.
 ///
-/// Hot: `channelRead`, `channelReadComplete` and `send` run once per read of a busy connection, however many requests
-/// the read holds. They allocate nothing in the steady state: NIO reuses the buffer it reads into, and `sending` is
-/// reused as soon as the system has taken its bytes.
+/// Hot: `channelRead`, `channelReadComplete` and `send` run once per read of a busy connection, regardless of how many
+/// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sending` is
+/// reused as soon as the kernel has accepted its bytes.
 ///
-/// `Sendable` is unchecked because everything but the constants is only touched on the loop.
+/// `Sendable` is unchecked because all mutable state is accessed only on the loop.
 final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(minimum: 2_048, initial: 16_384, maximum: 65_536)
-    /// Buffers beyond this are given back, so that one large message does not stay in memory.
+    /// Larger buffers are freed, so that one large message does not pin its memory.
     private static let keptByteCount = 256 * 1_024
 
     private let systemLoop: SystemLoop
@@ -25,25 +25,25 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private(set) var remoteAddress = Environment.SocketAddress(host: [0, 0, 0, 0], port: 0)
     private(set) var localAddress = Environment.SocketAddress(host: [0, 0, 0, 0], port: 0)
 
-    /// What the owner has been shown and not used, or not been shown because reading is paused.
+    /// Input that the owner has not consumed, or that was not delivered because reading is paused.
     private var held = ByteBuffer()
     private var sending = ByteBuffer()
     private var isReading = false
-    /// Whether the owner has been shown something and not been told that this was all.
+    /// Whether input has been delivered since the last `receiveCompleted`.
     private var hasShown = false
     private var needsFlush = false
     private var isPaused = false
     private var isClosing = false
     private var awaitsDrain = false
-    /// Whether the owner has seen that bytes have not left, and has to be told when they have.
+    /// Whether the owner has seen unsent bytes and must be notified when they have been sent.
     private var owesDrained = false
-    /// Whether the other side has said that it sends no more.
+    /// Whether the peer has half-closed the connection.
     private var hasInputEnded = false
     private var lastError: NetworkError?
-    /// Whether bytes can pass: always, unless the two sides have to agree on keys first.
+    /// Whether data can flow. False until a TLS handshake completes.
     private var isReady = true
     private var opensWhenReady = false
-    /// Whoever waits for the two sides to agree.
+    /// Fulfilled when the handshake completes.
     private var ready: EventLoopPromise<Void>?
     private(set) var encryptionProtocol: String?
     private(set) var peerCertificate: PeerCertificate?
@@ -53,10 +53,10 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         self.makeHandler = makeHandler
     }
 
-    /// Says that the channel has handlers that protect it, before it is added to that.
+    /// Declares that the channel has TLS handlers. Call it before adding this handler to the pipeline.
     ///
-    /// - Parameter ready: told when the two sides have agreed, which the owner then waits for too; nil for an owner who is
-    ///   told of the connection before.
+    /// - Parameter ready: fulfilled when the handshake completes, and only then is the owner opened. If nil, the owner
+    ///   is opened before the handshake.
     func awaitSecurity(_ ready: EventLoopPromise<Void>?) {
         isReady = false
         opensWhenReady = ready != nil
@@ -70,7 +70,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     func send(_ bytes: inout ByteWriter) {
         defer { bytes.removeAll() }
         guard let context, !isClosing, !bytes.isEmpty else { return }
-        // When the system has taken the last bytes nobody else holds the buffer, and clearing it keeps its memory.
+        // Once the kernel has accepted the previous bytes, the buffer is uniquely referenced, and clearing it keeps its
+        // memory.
         sending.clear()
         bytes.withUnsafeBytes { _ = sending.writeBytes($0) }
         handOver(to: context)
@@ -94,7 +95,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     var unsentByteCount: Int {
-        // Asking the channel takes several casts, and each flush has done so.
+        // Querying the channel takes several casts, and every flush has already done it.
         guard needsFlush || awaitsDrain else { return 0 }
         let count: Int = queuedByteCount
         if count > 0 { owesDrained = true }
@@ -111,15 +112,15 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         if !awaitsDrain, queuedByteCount > 0 { awaitDrain(context) }
     }
 
-    /// What the owner sends while it is shown something leaves only afterwards: it may have paused for bytes that the
-    /// system then took all at once.
+    /// Notifies the owner if it is owed `drained`. Output produced during a read is flushed only afterward, so the
+    /// owner may have paused for bytes that the kernel then accepted all at once.
     private func tellDrained() {
         guard owesDrained, !awaitsDrain, !isClosing else { return }
         owesDrained = false
         owner?.drained()
     }
 
-    /// Cold: the other side does not keep up. An empty write behind all others tells when they have left.
+    /// Cold: the peer is not keeping up. An empty write queued after all others signals when they have been sent.
     private func awaitDrain(_ context: ChannelHandlerContext) {
         awaitsDrain = true
         let promise: EventLoopPromise<Void> = context.eventLoop.makePromise()
@@ -146,13 +147,13 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         guard !isClosing, let context else { return }
         isClosing = true
         if !isReady {
-            // What was sent waits for keys that nobody wants any more.
+            // Do not flush: queued output is waiting for a handshake that is no longer needed.
             context.eventLoop.assumeIsolated().execute { [self] in self.context?.close(promise: nil) }
             return
         }
         let promise: EventLoopPromise<Void> = context.eventLoop.makePromise()
         promise.futureResult.assumeIsolated().whenComplete { [self] _ in
-            // Not from inside the owner's call: `closed` comes after it has returned.
+            // Close asynchronously, so that `closed` is called only after the owner's call has returned.
             context.eventLoop.assumeIsolated().execute { self.context?.close(promise: nil) }
         }
         context.writeAndFlush(wrapOutboundOut(ByteBuffer()), promise: promise)
@@ -168,7 +169,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     private func read(_ buffer: ByteBuffer) {
-        // Whoever is refused after the handshake may have sent something with the end of it.
+        // A peer that is rejected after the handshake may have sent data along with its last handshake message.
         guard isReady, !isClosing, let owner else { return }
         isReading = true
         if isPaused || held.readableBytes > 0 {
@@ -195,7 +196,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         if held.readableBytes == 0 {
             if held.capacity > SystemConnection.keptByteCount { held = ByteBuffer() } else { held.clear() }
         } else {
-            // Moving the rest to the front costs its length: only when at least as much has been used before it.
+            // Compacting costs the length of the remainder, so do it only when at least as much has been consumed.
             if held.readerIndex >= held.readableBytes { held.discardReadBytes() }
         }
     }
@@ -220,11 +221,11 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     func resumeReading() {
         guard isPaused else { return }
         isPaused = false
-        // After the owner's call has returned, what it left is shown again: nothing else may ever arrive. As a job of the loop,
-        // so that an owner who pauses again and again does not keep it from its sockets.
+        // Redeliver unconsumed input after the owner's call returns, because nothing more may ever arrive. Use a loop
+        // job, so that an owner that pauses repeatedly does not starve the loop's sockets.
         systemLoop.execute { [self] in
             showAgain()
-            // Not before: what is held would grow faster than such an owner takes it.
+            // Resume reading only now, or held input would grow faster than such an owner consumes it.
             if !isPaused { setAutomaticReading(true) }
         }
     }
@@ -235,7 +236,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
             isReading = true
             showHeld(to: owner)
         } else {
-            // Whoever answers somebody who sends no more looks whether that was all.
+            // After a half-close, the owner needs `receiveCompleted` to check whether it is done.
             guard hasInputEnded else { return }
             hasShown = true
         }
@@ -243,11 +244,11 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     private func setAutomaticReading(_ isOn: Bool) {
-        // Fails only on a channel that is closed, and then nothing is read anyway.
+        // This fails only on a closed channel, which reads nothing anyway.
         try? options?.setOption(.autoRead, value: isOn)
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
@@ -272,7 +273,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     private func inputEnded(_ context: ChannelHandlerContext) {
         hasInputEnded = true
-        // One that is being closed ends when the last answer has left.
+        // A closing connection ends when its last response has been sent.
         guard !isClosing, owner?.inputEnded() != true else { return }
         context.close(promise: nil)
     }
@@ -292,7 +293,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // What follows from the first error says less than that.
+        // Keep the first error, which is more informative than its consequences.
         if lastError == nil { lastError = NetworkError(error, remoteAddress) }
         context.close(promise: nil)
     }

@@ -4,7 +4,7 @@ package import NIOCore
 import NIOPosix
 import Primitives
 
-/// Streams over TCP sockets, each on the event loop of its owner.
+/// TCP connections, each on the event loop of its owner.
 struct SystemNetwork: Network {
     private let group: MultiThreadedEventLoopGroup
     private let loops: [SystemLoop]
@@ -34,8 +34,8 @@ struct SystemNetwork: Network {
             let channel = try await bind(address, place, makeHandler)
             return try SystemListener(channels: [channel])
         }
-        // NIO spreads over one loop or over all of them. For some of them each gets a socket of its own, and the system
-        // spreads.
+        // NIO distributes connections over either one loop or all of them. For a subset, each loop gets its own socket
+        // and the kernel distributes them.
         var channels: [any Channel] = []
         var bound: Environment.SocketAddress = address
         for loop in chosen {
@@ -53,11 +53,11 @@ struct SystemNetwork: Network {
         return try SystemListener(channels: channels)
     }
 
-    /// One socket that accepts connections.
+    /// The configuration of one listening socket.
     private struct ListeningPlace {
         let loop: SystemLoop
         let children: any EventLoopGroup
-        /// Whether there are others at the same port.
+        /// Whether other sockets listen on the same port.
         let isShared: Bool
         let security: (any ChannelSecurity)?
     }
@@ -82,7 +82,7 @@ struct SystemNetwork: Network {
                 .childChannelOption(KeepAlive.interval, value: KeepAlive.intervalSeconds)
                 .childChannelOption(KeepAlive.count, value: KeepAlive.silentCount)
                 .childChannelOption(.recvAllocator, value: SystemConnection.receiveAllocator)
-                // An encrypted stream that ends in one direction has ended.
+                // TLS connections do not support half-closure.
                 .childChannelOption(.allowRemoteHalfClosure, value: security == nil)
                 .childChannelInitializer { channel in
                     guard let owner = loops.first(where: { $0.eventLoop === channel.eventLoop }) else {
@@ -139,7 +139,7 @@ struct SystemNetwork: Network {
         return connection
     }
 
-    // MARK: Protection
+    // MARK: TLS
 
     func prepare(_ security: ServerSecurity) async throws(NetworkError) -> any TransportSecurity {
         guard let securing else { throw .insecure(.unavailable) }
@@ -155,7 +155,7 @@ struct SystemNetwork: Network {
         }
     }
 
-    /// Not on a loop: the certificates that the machine trusts are files.
+    /// Runs on the thread pool, because the system trust store is read from files.
     private func prepared(
         _ make: @escaping @Sendable () throws(SecurityFault) -> any ChannelSecurity
     ) async throws(NetworkError) -> any TransportSecurity {
@@ -196,7 +196,7 @@ struct SystemNetwork: Network {
     }
 }
 
-/// How the system finds out that nobody is at the other end of an idle connection any more: within a minute.
+/// TCP keepalive settings that detect a dead peer on an idle connection within a minute.
 private enum KeepAlive {
     static let idleSeconds: Int = 30
     static let intervalSeconds: Int = 10
@@ -208,7 +208,7 @@ private enum KeepAlive {
     static let count = ChannelOptions.Types.SocketOption(level: .tcp, name: NIOBSDSocket.Option(rawValue: TCP_KEEPCNT))
 }
 
-/// Sockets that accept connections.
+/// A set of listening sockets.
 final class SystemListener: Listener {
     let address: Environment.SocketAddress
     private let channels: [any Channel]
@@ -224,13 +224,13 @@ final class SystemListener: Listener {
 
     func close() async {
         for channel in channels {
-            // The only error is that it was closed before, which is what is wanted.
+            // The only possible error is that the channel is already closed.
             try? await channel.close().get()
         }
     }
 }
 
-/// The bytes of the address in a `sockaddr`; nil for what is not an Internet address.
+/// Returns the address bytes of a `sockaddr`, or nil if it is not an IP address.
 private func hostBytes(_ address: UnsafePointer<sockaddr>?, _ byteCount: Int) -> [UInt8]? {
     guard let address else { return nil }
     let bytes = UnsafeRawBufferPointer(start: address, count: byteCount)
@@ -241,7 +241,7 @@ private func hostBytes(_ address: UnsafePointer<sockaddr>?, _ byteCount: Int) ->
     }
 }
 
-/// The address in NIO's form.
+/// Converts an address to NIO's type.
 private func native(_ address: Environment.SocketAddress) throws(NetworkError) -> NIOCore.SocketAddress {
     do {
         return try NIOCore.SocketAddress(packedIPAddress: ByteBuffer(bytes: address.host), port: Int(address.port))
@@ -251,12 +251,12 @@ private func native(_ address: Environment.SocketAddress) throws(NetworkError) -
 }
 
 extension Environment.SocketAddress {
-    /// An address from NIO; nil for one that is not of the Internet.
+    /// Converts from NIO's type. Returns nil if it is not an IP address.
     package init?(native: NIOCore.SocketAddress) {
         let port = UInt16(truncatingIfNeeded: native.port ?? 0)
         let bytes: [UInt8]? = native.withSockAddr { address, byteCount in hostBytes(address, byteCount) }
         guard let bytes else { return nil }
-        // A socket for both families shows IPv4 peers as ::ffff:a.b.c.d.
+        // A dual-stack socket reports IPv4 peers as ::ffff:a.b.c.d.
         let isMapped: Bool =
             bytes.count == 16 && bytes[..<10].allSatisfy { $0 == 0 } && bytes[10] == 255 && bytes[11] == 255
         self.init(host: isMapped ? [UInt8](bytes[12...]) : bytes, port: port)
@@ -264,7 +264,7 @@ extension Environment.SocketAddress {
 }
 
 extension NetworkError {
-    /// What an error of NIO means for an address.
+    /// Converts a NIO error for an address.
     init(_ error: any Error, _ address: Environment.SocketAddress) {
         switch error {
         case let error as NetworkError:

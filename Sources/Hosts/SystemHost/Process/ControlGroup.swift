@@ -1,18 +1,18 @@
-/// What the control groups of the process leave to it, as containers and services are limited (cgroups(7)).
+/// The CPU and memory limits that control groups impose on the process, as in containers and services (cgroups(7)).
 ///
-/// A pure value over the texts of the system's files. A group has no more than those that it is in.
+/// A pure value computed from the contents of the system's files. A group is also subject to its ancestors' limits.
 package struct ControlGroup: Sendable {
-    /// Processors whose time the process may use, rounded up; nil when there is no limit.
+    /// The CPU quota in CPUs, rounded up. Nil if there is no limit.
     package let processorCount: Int?
     /// Nil when there is no limit.
     package let memoryByteCount: Int?
 
-    /// - Parameter read: gives the text of a file; nil when it cannot be read.
+    /// - Parameter read: returns the contents of a file, or nil if it cannot be read.
     package init(read: (String) -> String?) {
         var processors: [Int] = []
         var memory: [Int] = []
         for line in (read("/proc/self/cgroup") ?? "").split(separator: "\n") {
-            // Number, controllers, path; version 2 has one line without controllers.
+            // The fields are ID, controllers and path. cgroup v2 has a single line without controllers.
             let parts: [Substring] = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
             guard parts.count == 3 else { continue }
             let controllers: [Substring] = parts[1].split(separator: ",")
@@ -37,9 +37,9 @@ package struct ControlGroup: Sendable {
         self.memoryByteCount = memory.min()
     }
 
-    /// A path, the path above it, and so on to the root, which is the empty one.
+    /// Returns a path and all its ancestors. The root is the empty path.
     ///
-    /// In a container the path may be that of the machine, where only the root can be seen.
+    /// In a container the path may be the host's, in which case only the root is visible.
     private static func withParents(_ path: String) -> [String] {
         let names: [Substring] = path.split(separator: "/")
         return (0...names.count).map { count in names.prefix(count).map { "/\($0)" }.joined() }
@@ -50,7 +50,7 @@ package struct ControlGroup: Sendable {
         return [(quota - 1) / period + 1]
     }
 
-    /// A limit that is larger than any machine stands for none.
+    /// A limit larger than any real machine means no limit.
     private static func limit(_ text: String?) -> [Int] {
         text.flatMap { number($0) }.map { $0 > 0 && $0 < 1 << 60 ? [$0] : [] } ?? []
     }

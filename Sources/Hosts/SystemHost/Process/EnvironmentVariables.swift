@@ -1,8 +1,8 @@
 import Glibc
 
-/// What the process was given beside its arguments.
+/// The environment of the process.
 package enum EnvironmentVariables {
-    /// All of them, in the order of the system; one without a `=` is left out.
+    /// All variables, in the system's order. Entries without `=` are skipped.
     package static var all: [(name: String, value: String)] {
         var found: [(name: String, value: String)] = []
         var next: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?> = environ

@@ -4,46 +4,46 @@ import Glibc
 
 extension LocalProcess {
     package enum Signal: Sendable {
-        /// Asks it to end (SIGTERM).
+        /// Requests termination (SIGTERM).
         case terminate
-        /// Ends it without asking (SIGKILL).
+        /// Kills the process (SIGKILL).
         case kill
     }
 
-    /// Starts a program in a session of its own, which goes on when this one has ended.
+    /// Starts a program in a new session, so that it outlives this process.
     ///
     /// - Parameters:
-    ///   - arguments: without the program's name.
-    ///   - log: the file behind which its output and its errors are written.
-    /// - Returns: the process.
-    /// - Throws: when the program cannot be started or the log cannot be written.
+    ///   - arguments: without the program name.
+    ///   - log: the file to which its standard output and standard error are appended.
+    /// - Returns: the process ID.
+    /// - Throws: if the program cannot be started or the log cannot be written.
     package static func start(_ program: String, _ arguments: [String], log: String) throws(DiskError) -> Int32 {
         var words: [UnsafeMutablePointer<CChar>?] = ([program] + arguments).map { strdup($0) }
         words.append(nil)
         defer { for word in words { free(word) } }
         let process: Int32 = martlet_start_detached(program, words, log)
         if process < 0 { throw .system(-process, program) }
-        // The process is there a moment before the system shows its arguments.
+        // The process exists briefly before `/proc` shows its arguments.
         for _ in 0..<1_000 where commandLine(of: process) == nil && !hasEnded(process) { usleep(1_000) }
         return process
     }
 
-    /// Whether there is no such process, or only what is left of one until its parent has asked for its status. What it
-    /// had open is closed then.
+    /// Whether the process does not exist or is a zombie. In both cases its files are closed.
     package static func hasEnded(_ process: Int32) -> Bool {
         guard process > 0, let bytes = try? SmallFiles.read("/proc/\(process)/stat", limit: 1 << 20) else {
             return true
         }
-        // The state stands behind the name (proc(5)), which may hold anything.
+        // The state follows the command name (proc(5)), which may contain any character.
         let line = String(decoding: bytes, as: UTF8.self)
         guard let nameEnd = line.lastIndex(of: ")") else { return true }
         let fields: [Substring] = line[nameEnd...].dropFirst(2).split(separator: " ")
         guard let state = fields.first, state == "Z" || state == "X" else { return fields.isEmpty }
-        // The first thread may have ended before the others, which have the process's files and ports until they end too.
+        // The main thread may exit before the others, which keep the process's files and ports open until they exit
+        // too.
         return fields.count <= 17 || (Int(fields[17]) ?? 0) <= 1
     }
 
-    /// The program's name and arguments; nil when there is no such process, or it has ended.
+    /// Returns the program name and arguments, or nil if the process does not exist or has exited.
     package static func commandLine(of process: Int32) -> [String]? {
         guard process > 0, let bytes = try? SmallFiles.read("/proc/\(process)/cmdline", limit: 1 << 20), !bytes.isEmpty
         else { return nil }
@@ -51,15 +51,15 @@ extension LocalProcess {
         return words.dropLast(bytes.last == 0 ? 1 : 0).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// Sends a signal; false when there is no such process, or it belongs to somebody else.
+    /// Sends a signal. Returns false if the process does not exist or belongs to another user.
     @discardableResult
     package static func send(_ signal: Signal, to process: Int32) -> Bool {
-        // Numbers below 1 mean groups of processes.
+        // IDs below 1 address process groups.
         guard process > 0 else { return false }
         return kill(process, signal == .kill ? SIGKILL : SIGTERM) == 0
     }
 
-    /// The program that this process runs; nil when the system does not say.
+    /// The path of this process's executable, or nil if it is unavailable.
     package static var ownProgram: String? {
         var bytes = [CChar](repeating: 0, count: 4_096)
         let count: Int = readlink("/proc/self/exe", &bytes, bytes.count)
@@ -67,7 +67,7 @@ extension LocalProcess {
         return String(decoding: bytes[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// The folder that relative paths start from; nil when it is gone.
+    /// The working directory, or nil if it has been removed.
     package static var workingDirectory: String? {
         guard let path = getcwd(nil, 0) else { return nil }
         defer { free(path) }

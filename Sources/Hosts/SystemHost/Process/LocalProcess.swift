@@ -1,9 +1,9 @@
 package import Environment
 import Glibc
 
-/// Another process of this machine, as `/proc` shows it.
+/// Inspects other processes on this machine through `/proc`.
 package enum LocalProcess {
-    /// Processor time that all threads of a process have used, in nanoseconds; nil when there is no such process.
+    /// Returns the CPU time of all threads of a process in nanoseconds, or nil if the process does not exist.
     package static func processorNanoseconds(of process: Int32) -> UInt64? {
         guard let bytes = try? SmallFiles.read("/proc/\(process)/stat", limit: 1 << 20) else { return nil }
         var (clock, time): (clockid_t, timespec) = (0, timespec())
@@ -16,7 +16,8 @@ package enum LocalProcess {
         return used &* 1_000_000_000 / UInt64(ticks)
     }
 
-    /// Fields 14 and 15 of a line of `/proc/PID/stat` (proc(5)), added. The name in field 2 may hold anything.
+    /// Returns the sum of fields 14 and 15 of `/proc/PID/stat` (proc(5)). The name in field 2 may contain any
+    /// character.
     static func usedTicks(_ line: String) -> UInt64? {
         guard let end = line.lastIndex(of: ")") else { return nil }
         let fields: [Substring] = line[line.index(after: end)...].split(separator: " ")
@@ -24,7 +25,8 @@ package enum LocalProcess {
         return user &+ system
     }
 
-    /// The process that listens at a TCP address; nil if there is none on this machine, or it belongs to another user.
+    /// Returns the process that listens on a TCP address, or nil if there is none on this machine or it belongs to
+    /// another user.
     package static func listening(at address: SocketAddress) -> Int32? {
         // A kernel without IPv6 has no second table.
         let tables: [UInt8] = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap { (try? SmallFiles.read($0)) ?? [] }

@@ -1,16 +1,15 @@
 import Glibc
 
-/// This process itself.
+/// Operations on the current process.
 package enum OwnProcess {
-    /// Starts the program anew, in this process and with the same arguments, with a variable set in its environment.
-    /// Returns only when that fails, or when the variable has the value already.
+    /// Re-executes the program with the same arguments and an environment variable set. Returns only on failure, or if
+    /// the variable already has that value.
     package static func restart(setting name: String, to value: String) {
         guard ProcessResources.environmentVariable(name) != value, setenv(name, value, 1) == 0 else { return }
         execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
 
-    /// Starts the program anew, in this process, with other arguments and a variable set in its environment. Returns only
-    /// when that fails.
+    /// Re-executes the program with different arguments and an environment variable set. Returns only on failure.
     package static func restart(with arguments: [String], setting name: String, to value: String) {
         guard setenv(name, value, 1) == 0 else { return }
         let all: [String] = [CommandLine.arguments.first ?? ""] + arguments
@@ -20,7 +19,7 @@ package enum OwnProcess {
         for pointer in pointers { free(pointer) }
     }
 
-    /// Writes a line to standard output, all of it at once, so that whoever reads along sees it at once.
+    /// Writes a line to standard output without buffering, so that a reader sees it immediately.
     package static func print(_ line: String) {
         var bytes: [UInt8] = Array((line + "\n").utf8)[...].map { $0 }
         while !bytes.isEmpty {

@@ -1,9 +1,9 @@
 import CSystemCalls
 import Glibc
 
-/// What the process uses and may use.
+/// The resource usage and limits of the process.
 package enum ProcessResources {
-    /// Bytes of memory that the process has in use; 0 when the system does not say.
+    /// The resident set size in bytes, or 0 if it is unavailable.
     package static var residentByteCount: Int {
         let descriptor: Int32 = retrying { open("/proc/self/statm", O_RDONLY | O_CLOEXEC) }
         guard descriptor >= 0 else { return 0 }
@@ -16,22 +16,22 @@ package enum ProcessResources {
         return pages * sysconf(Int32(_SC_PAGESIZE))
     }
 
-    /// Processor time that all threads of the process have used.
+    /// The CPU time of all threads of the process.
     package static var processorNanoseconds: UInt64 {
         var used = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used)
         return UInt64(truncatingIfNeeded: used.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: used.tv_nsec)
     }
 
-    /// How many processors the process may use: those of its affinity, and no more than its control group has time of.
+    /// The number of CPUs that the process may use: its affinity mask, capped by its control group's quota.
     package static var processorCount: Int {
         let allowed: Int32 = martlet_allowed_processors()
         let count: Int = allowed > 0 ? Int(allowed) : sysconf(Int32(_SC_NPROCESSORS_ONLN))
         return max(1, min(count, controlGroup.processorCount ?? count))
     }
 
-    /// Bytes of memory that the process may have: those of the machine, or fewer if its control group has a limit; 0 when
-    /// the system does not say.
+    /// The memory available to the process in bytes: physical memory, capped by its control group's limit. 0 if
+    /// unknown.
     package static var memoryByteCount: Int {
         let (pages, pageByteCount) = (sysconf(Int32(_SC_PHYS_PAGES)), sysconf(Int32(_SC_PAGESIZE)))
         let whole: Int = pages > 0 && pageByteCount > 0 ? pages * pageByteCount : 0
@@ -45,31 +45,29 @@ package enum ProcessResources {
         }
     }
 
-    /// Raises the number of files that may be open as far as the process may; returns it, or nil when it could not.
+    /// Raises the open file limit to the maximum allowed. Returns the new limit, or nil on failure.
     @discardableResult
     package static func raiseOpenFileLimit() -> Int? {
         let limit: Int64 = martlet_raise_file_limit()
         return limit < 0 ? nil : Int(clamping: limit)
     }
 
-    /// Keeps the program's code in memory once it has run, however busy the disk is; returns whether the process may.
+    /// Keeps the program's code resident once it has run, even under heavy disk I/O. Returns whether this is permitted.
     @discardableResult
     package static func keepCode() -> Bool { martlet_keep_code() == 0 }
 
-    /// The value of an environment variable; nil when it is not set.
     package static func environmentVariable(_ name: String) -> String? {
         getenv(name).map { String(cString: $0) }
     }
 
-    /// The name of this machine.
     package static var hostName: String {
         var bytes = [CChar](repeating: 0, count: 256)
-        // The last byte stays zero, so that a name that was cut ends.
+        // The last byte stays zero, so that a truncated name is terminated.
         guard gethostname(&bytes, bytes.count - 1) == 0 else { return "localhost" }
         return String(decoding: bytes.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Ends the process at once.
+    /// Exits the process immediately.
     package static func exit(_ status: Int32) -> Never {
         Glibc.exit(status)
     }

@@ -1,21 +1,20 @@
 import CSystemCalls
 import Glibc
 
-/// What the system asks of the process: to end (SIGINT, SIGTERM), or to read its files again (SIGHUP).
+/// Handles the signals that ask the process to terminate (SIGINT, SIGTERM) or to reload its files (SIGHUP).
 package enum ProcessSignals {
     package enum Termination: Sendable {
         /// Ctrl-C.
         case interrupt
         case terminate
-        /// The terminal is gone, or somebody wants files to be read again.
+        /// The terminal was closed, or a reload was requested.
         case hangUp
     }
 
-    /// Calls `react` for every request, on a thread of its own, from now on; SIGPIPE is ignored from now on too. To be
-    /// called once.
+    /// Calls `react` on a dedicated thread for every signal, and ignores SIGPIPE from now on. Call it only once.
     ///
-    /// - Parameter catchesHangUp: whether SIGHUP is told too; else it ends the process, as is usual.
-    /// - Returns: whether the signals could be caught.
+    /// - Parameter catchesHangUp: whether SIGHUP is also reported. Otherwise it terminates the process as usual.
+    /// - Returns: whether the handlers were installed.
     @discardableResult
     package static func onTermination(
         catchesHangUp: Bool = false, _ react: @escaping @Sendable (Termination) -> Void

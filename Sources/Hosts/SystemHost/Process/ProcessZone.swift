@@ -6,7 +6,7 @@ package enum ProcessZone {
     ///
     /// - Returns: the UTC offset in seconds for seconds since 1970; nil when the system has no such zone.
     package static func select(_ name: String) -> (@Sendable (Int64) -> Int)? {
-        // The C library silently takes an unknown zone for UTC.
+        // The C library silently treats an unknown zone as UTC.
         let path: String = "/usr/share/zoneinfo/" + name
         guard let bytes = try? SmallFiles.read(path, limit: 1 << 20), bytes.starts(with: "TZif".utf8),
             setenv("TZ", ":" + path, 1) == 0

@@ -1,13 +1,13 @@
 import CSystemCalls
 
-/// Tells the service manager that started the process how far it is (sd_notify(3)); without one nothing happens.
+/// Reports the process's state to the service manager (sd_notify(3)). Does nothing without a service manager.
 package enum ServiceState: String, Sendable {
     case ready = "READY=1"
     case stopping = "STOPPING=1"
 
     package func tell() {
         guard let socket = ProcessResources.environmentVariable("NOTIFY_SOCKET"), !socket.isEmpty else { return }
-        // The manager notices by itself when the process ends; there is nobody else to tell that it could not be reached.
+        // Ignore failures: the manager detects an exit on its own, and there is nowhere else to report them.
         _ = martlet_notify(socket, rawValue)
     }
 }

@@ -1,11 +1,11 @@
 package import Environment
 import Glibc
 
-/// Whole files, read and written at once by command lines, before there is a loop to wait on.
+/// Synchronous whole-file I/O for command-line programs, before an event loop exists.
 package enum SmallFiles {
     /// Reads a file, or standard input for `-`.
     ///
-    /// - Parameter limit: the most bytes that are taken; a longer file is an error (EFBIG).
+    /// - Parameter limit: the maximum size in bytes. A larger file is an error (EFBIG).
     package static func read(_ path: String, limit: Int = 256 << 20) throws(DiskError) -> [UInt8] {
         let isInput: Bool = path == "-"
         let descriptor: Int32 = isInput ? 0 : retrying { open(path, O_RDONLY | O_CLOEXEC) }
@@ -22,14 +22,14 @@ package enum SmallFiles {
         }
     }
 
-    /// Writes a file, replacing what was there; not durable.
+    /// Writes a file, replacing its contents. Not durable.
     ///
-    /// - Parameter isPrivate: whether only this user may read it, when it is made now.
+    /// - Parameter isPrivate: whether a newly created file is readable only by this user.
     package static func write(_ bytes: [UInt8], to path: String, isPrivate: Bool = false) throws(DiskError) {
         try write(bytes, to: path, flags: O_TRUNC, mode: isPrivate ? 0o600 : 0o644)
     }
 
-    /// Whether a file is there and others than this user may read or write it, or own it; root takes the files of all.
+    /// Whether the file exists and another user owns it or may read or write it. For root, any owner is acceptable.
     package static func isOpenToOthers(_ path: String) -> Bool {
         var status = stat()
         guard stat(path, &status) == 0 else { return false }
@@ -37,18 +37,18 @@ package enum SmallFiles {
         return !isOwn || status.st_mode & (S_IRGRP | S_IWGRP | S_IROTH | S_IWOTH) != 0
     }
 
-    /// Writes behind what a file has, which is made when it does not exist; not durable.
+    /// Appends to a file, creating it if necessary. Not durable.
     package static func append(_ bytes: [UInt8], to path: String) throws(DiskError) {
         // On Linux a file that is open for appending ignores the offset of a write.
         try write(bytes, to: path, flags: O_APPEND)
     }
 
-    /// Gives a file another name, which no other file may have; false when there is no such file.
+    /// Renames a file without replacing an existing one. Returns false if the source does not exist.
     package static func rename(_ path: String, to target: String) throws(DiskError) -> Bool {
-        // A second name fails where there is a file already; renaming would replace it.
+        // `link` fails if the target exists, whereas `rename` would replace it.
         if link(path, target) != 0 {
             if errno == ENOENT { return false }
-            // Some file systems have no second names.
+            // Some file systems do not support hard links.
             guard errno != EEXIST, access(target, F_OK) != 0, Glibc.rename(path, target) == 0 else {
                 throw .last(target)
             }
@@ -61,7 +61,7 @@ package enum SmallFiles {
     private static func write(
         _ bytes: [UInt8], to path: String, flags: Int32, mode: mode_t = 0o644
     ) throws(DiskError) {
-        // A named pipe cannot be written at an offset, so its reader is not awaited.
+        // A named pipe cannot be written at an offset, so do not block waiting for its reader.
         let descriptor: Int32 = retrying { open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | flags, mode) }
         if descriptor < 0 { throw .last(path) }
         defer { close(descriptor) }

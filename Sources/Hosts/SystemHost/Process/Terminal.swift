@@ -3,7 +3,7 @@ package import Environment
 import Glibc
 import Synchronization
 
-/// The terminal that a person types into: standard input and output, key by key when asked for.
+/// The user's terminal: standard input and output, with an optional raw mode.
 package final class Terminal: Sendable {
     package enum Stream: Int32, Sendable {
         case input = 0
@@ -11,7 +11,7 @@ package final class Terminal: Sendable {
         case error = 2
     }
 
-    /// The settings to go back to; nil while the terminal is not raw.
+    /// The settings to restore. Nil unless the terminal is in raw mode.
     private let settings = Mutex<termios?>(nil)
 
     package init() {}
@@ -31,7 +31,7 @@ package final class Terminal: Sendable {
         return size == 0 ? nil : (columns: Int(size >> 16), rows: Int(size & 0xFFFF))
     }
 
-    /// Hands over each key as it is typed, without showing it; false when the input is not a terminal.
+    /// Delivers each key immediately and without echo. Returns false if the input is not a terminal.
     @discardableResult
     package func enterRawMode() -> Bool {
         settings.withLock { saved in
@@ -40,7 +40,7 @@ package final class Terminal: Sendable {
             guard tcgetattr(0, &current) == 0 else { return false }
             var raw: termios = current
             cfmakeraw(&raw)
-            // Output is still translated, so that a line feed starts a line at its beginning.
+            // Keep output processing, so that a line feed also returns to the first column.
             raw.c_oflag |= tcflag_t(OPOST)
             guard tcsetattr(0, TCSADRAIN, &raw) == 0 else { return false }
             saved = current
@@ -48,7 +48,7 @@ package final class Terminal: Sendable {
         }
     }
 
-    /// Gives the terminal back as it was.
+    /// Restores the previous terminal settings.
     package func leaveRawMode() {
         settings.withLock { saved in
             guard var former = saved else { return }
@@ -57,27 +57,27 @@ package final class Terminal: Sendable {
         }
     }
 
-    /// Waits for input and returns what there is, at most `limit` bytes; empty at the end of the input. Blocks the thread.
+    /// Blocks the thread until input is available, and returns at most `limit` bytes. Empty at the end of input.
     package static func read(limit: Int = 4_096) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: max(1, limit))
         let count: Int = blocking(.input, POLLIN) { Glibc.read(Stream.input.rawValue, &bytes, bytes.count) }
         return count > 0 ? [UInt8](bytes[..<count]) : []
     }
 
-    /// Whether input comes within `milliseconds`: tells the Escape key from the start of a sequence.
+    /// Whether input arrives within `milliseconds`. Distinguishes the Escape key from the start of an escape sequence.
     package static func hasInput(withinMilliseconds milliseconds: Int32) -> Bool {
         var wanted = pollfd(fd: Stream.input.rawValue, events: Int16(POLLIN), revents: 0)
         return poll(&wanted, 1, milliseconds) > 0
     }
 
-    /// Writes all of `text`; false when the other side is gone, such as a closed pipe.
+    /// Writes all of `text`. Returns false on failure, such as a closed pipe.
     @discardableResult
     package static func write(_ text: String, to stream: Stream = .output) -> Bool {
         var text = text
         return text.withUTF8 { write(UnsafeRawBufferPointer($0), to: stream) }
     }
 
-    /// Writes all of `bytes`; false when the other side is gone.
+    /// Writes all of `bytes`. Returns false on failure.
     @discardableResult
     package static func write(_ bytes: UnsafeRawBufferPointer, to stream: Stream = .output) -> Bool {
         (try? writeChecked(bytes, to: stream)) == true

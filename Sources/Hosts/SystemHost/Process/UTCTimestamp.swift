@@ -1,6 +1,6 @@
 import Glibc
 
-/// Times as text, for the protocols that hosts speak.
+/// Formats timestamps for the protocols that hosts implement.
 package enum UTCTimestamp {
     /// The basic format of ISO 8601, such as 20130524T000000Z.
     package static func basic(wallSeconds: Int64) -> String {
