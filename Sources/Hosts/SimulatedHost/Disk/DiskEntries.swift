@@ -1,6 +1,6 @@
 import Primitives
 
-/// What a name on a simulated disk stands for. A file has several names after `link`.
+/// A directory entry on a simulated disk. A file has several entries after `link`.
 enum DiskEntry {
     case file(StoredFile)
     case directory(StoredDirectory)
@@ -14,7 +14,7 @@ enum DiskEntry {
     }
 }
 
-/// A folder: the names that programs see, and those that a loss of power leaves.
+/// A directory: the entries that processes see, and those that survive a power failure.
 final class StoredDirectory {
     var names: [String: DiskEntry] = [:]
     var durableNames: [String: DiskEntry] = [:]
@@ -27,7 +27,7 @@ func sortedByBytes(_ names: some Sequence<String>) -> [String] {
     names.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
 }
 
-/// A change of names that is not durable yet.
+/// A directory change that is not durable yet.
 struct PendingName {
     enum Change {
         case add(StoredDirectory, String, DiskEntry)
@@ -38,7 +38,7 @@ struct PendingName {
     let sequence: UInt64
     let change: Change
 
-    /// The folder whose `syncDirectory` makes it durable.
+    /// The directory whose `syncDirectory` makes it durable.
     var directory: StoredDirectory {
         switch change {
         case .add(let directory, _, _), .remove(let directory, _, _): directory
@@ -59,14 +59,14 @@ struct PendingName {
     }
 }
 
-/// How a loss of power treats what is not durable.
+/// How a power failure treats changes that are not durable.
 enum PowerLoss {
     case losesAll
     case keepsAll
     case mixes
 }
 
-/// The contents of a file: as programs see them, as they are on the disk, and the changes between the two.
+/// A file's contents as processes see them, its durable contents, and the pending changes between the two.
 final class StoredFile {
     private struct PendingWrite {
         enum Change {
@@ -80,11 +80,11 @@ final class StoredFile {
     private(set) var content = SparseBytes()
     private(set) var durable = SparseBytes()
     private var pending: [PendingWrite] = []
-    /// The bytes that the disk cannot read any more.
+    /// The range of bad sectors.
     var unreadable: Range<Int> = 0..<0
 
     func write(_ bytes: [UInt8], at offset: Int, sequence: UInt64) {
-        // A disk puts what is written where it cannot read into other places.
+        // Writing to a bad sector makes the disk remap it.
         if cannotRead(bytes.count, at: offset) { unreadable = 0..<0 }
         bytes.withUnsafeBytes { content.write($0, at: offset) }
         pending.append(PendingWrite(sequence: sequence, change: .bytes(bytes, at: offset)))
@@ -95,7 +95,7 @@ final class StoredFile {
         pending.append(PendingWrite(sequence: sequence, change: .size(byteCount)))
     }
 
-    /// Makes durable what changed up to and including `sequence`.
+    /// Makes all changes up to and including `sequence` durable.
     func makeDurable(through sequence: UInt64) {
         var kept: [PendingWrite] = []
         for write in pending {
@@ -104,23 +104,24 @@ final class StoredFile {
         pending = kept
     }
 
-    /// Makes one change durable, and leaves earlier ones.
+    /// Makes one change durable and leaves earlier ones pending.
     func makeDurable(only sequence: UInt64) {
         guard let place = pending.firstIndex(where: { $0.sequence == sequence }) else { return }
         apply(pending.remove(at: place).change)
     }
 
-    /// After a failed sync the system takes its dirty pages for clean: they stay readable, no later sync writes them.
+    /// Models a failed sync: the kernel marks the dirty pages clean, so they stay readable but no later sync writes
+    /// them.
     func forgetPending(through sequence: UInt64) {
         pending.removeAll { $0.sequence <= sequence }
     }
 
-    /// Whether some of these bytes are where the disk cannot read.
+    /// Whether the range overlaps a bad sector.
     func cannotRead(_ count: Int, at offset: Int) -> Bool {
         !unreadable.isEmpty && offset < unreadable.upperBound && unreadable.lowerBound - offset < count
     }
 
-    /// Replaces the contents behind everybody's back.
+    /// Replaces the contents durably, without any disk operation.
     func plant(_ bytes: [UInt8]) {
         content = SparseBytes(bytes)
         durable = content
@@ -133,7 +134,7 @@ final class StoredFile {
         durable.flipBit(bit, ofByte: offset)
     }
 
-    /// Decides the fate of every unsynced change.
+    /// Decides which unsynced changes survive a power failure.
     func losePower(_ mode: PowerLoss, _ generator: inout SeededGenerator) {
         for write in pending {
             switch mode {
@@ -163,7 +164,7 @@ final class StoredFile {
             if choice == 0 {
                 apply(change)
             } else if choice == 1 {
-                // The size may reach the disk without the bytes, which then are zeros.
+                // The new size may reach the disk without the data, which then reads as zeros.
                 let end: Int = offset + bytes.count
                 if end > durable.byteCount, generator.oneIn(4) { durable.resize(to: end) }
             } else {
@@ -188,7 +189,7 @@ final class StoredFile {
             if style == 1 {
                 isCut = generator.oneIn(2)  // any subset of the sectors
             } else if !isCut {
-                isCut = generator.oneIn(1 + bytes.count / sectorByteCount)  // all sectors before some place
+                isCut = generator.oneIn(1 + bytes.count / sectorByteCount)  // a prefix of the sectors
             }
             if !isCut {
                 let part: Range<Int> = start..<end

@@ -4,7 +4,7 @@ import Environment
 package struct SimulatedLatency: Sendable {
     package var minimum: Duration
     package var maximum: Duration
-    /// How often an operation takes `slowDuration` more.
+    /// The probability that an operation takes an additional `slowDuration`.
     package var slowProbability: Double
     package var slowDuration: Duration
 
@@ -17,32 +17,31 @@ package struct SimulatedLatency: Sendable {
         self.slowDuration = slowDuration
     }
 
-    /// No time at all.
     package static let none = SimulatedLatency(minimum: .zero, maximum: .zero)
 }
 
-/// What goes wrong on a simulated disk. Nothing does until a test says so.
+/// The faults injected into a simulated disk. By default no operation fails.
 package struct DiskFaults: Sendable {
-    /// How often an operation fails with an input/output error, from 0 to 1.
+    /// The probability that an operation fails with an I/O error, from 0 to 1.
     package var failureProbability: Double = 0
-    /// The operation that fails, counted as `SimulatedDisk.operationCount` counts: 0 is the first one of the disk.
+    /// The zero-based index of an operation that fails, as counted by `SimulatedDisk.operationCount`.
     package var failingOperation: Int?
-    /// Whether what fails says that the disk is full.
+    /// Whether injected failures report a full disk.
     package var failsAsFull = false
-    /// Only operations on paths that contain this fail; all when nil.
+    /// If set, only operations on paths that contain this string fail.
     package var failingPathPart: String?
-    /// How many bytes the files may have together; no limit when nil.
+    /// The limit on the total size of all files. Nil means no limit.
     package var capacityByteCount: Int?
-    /// A folder of another file system: no file has names inside and outside of it.
+    /// A directory on a different file system. Hard links cannot cross its boundary.
     package var foreignFolder: String?
-    /// How often `readIfCached` finds nothing.
+    /// The probability that `readIfCached` misses.
     package var cacheMissProbability: Double = 0.1
     package var latency = SimulatedLatency(minimum: .microseconds(20), maximum: .microseconds(200))
 
     package init() {}
 }
 
-/// The numbers by which Linux names errors.
+/// Linux `errno` values.
 enum SystemErrorNumber {
     static let inputOutput: Int32 = 5
     static let badDescriptor: Int32 = 9

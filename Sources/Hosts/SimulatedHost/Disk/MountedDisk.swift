@@ -1,12 +1,12 @@
 import Environment
 import Primitives
 
-/// A machine's disk as one process sees it. When the process has ended nothing here returns.
+/// A machine's disk as one process sees it. After the process has ended, no call returns.
 ///
-/// An operation changes what programs see when it starts, and what is durable when it ends: one that a crash finds in
-/// between may be kept, lost or torn.
+/// An operation becomes visible when it starts and durable when it completes. If a crash happens in between, it may be
+/// kept, lost or torn.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MountedDisk: Disk, @unchecked Sendable {
     let disk: SimulatedDisk
     let life: ProcessLife
@@ -18,12 +18,12 @@ final class MountedDisk: Disk, @unchecked Sendable {
         self.world = world
     }
 
-    /// Starts an operation, waits as long as it takes, and ends it.
+    /// Starts an operation, waits for its latency, and completes it.
     ///
     /// - Parameters:
-    ///   - effect: what it does when it starts.
-    ///   - failure: what is left of it when the disk fails it.
-    ///   - finish: what it makes durable when it ends well.
+    ///   - effect: runs when the operation starts.
+    ///   - failure: runs instead of `effect` if the operation fails, to apply a partial effect.
+    ///   - finish: runs on successful completion, to make the effect durable.
     func perform<Value>(
         _ name: StaticString, _ path: String, _ effect: () throws(DiskError) -> Value,
         failure: () -> Void = {}, finish: (Value) -> Void = { _ in }
@@ -101,7 +101,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
             case (.directory, .directory(let existing)) where !existing.names.isEmpty:
                 throw .failed(path: target, code: SystemErrorNumber.directoryNotEmpty, reason: "Directory not empty")
             case (_, let existing):
-                // Two names of one file: nothing happens (rename(2)).
+                // Renaming between two links to the same file does nothing (rename(2)).
                 if entry.isSame(as: existing) { return }
             }
             disk.changeNames(.move(from.directory, from.name, to: to.directory, to.name, entry))
@@ -178,7 +178,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
                 return (file, sequence)
             }
         } finish: { opened in
-            // Only the size: what was stored before stays undecided until the next sync.
+            // Only the size becomes durable. Earlier stores remain pending until the next sync.
             opened.file.makeDurable(only: opened.through)
         }
         return SimulatedLogFile(path: path, file: opened.file, byteCount: byteCount, access: access, mount: self)

@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// Finding things by path, and the look inside that tests have.
+/// Path resolution, and inspection for tests.
 extension SimulatedDisk {
-    /// The parts of a path; `.` and empty parts are dropped, so relative paths start at the root.
+    /// Splits a path, dropping `.` and empty components. Relative paths therefore start at the root.
     static func parts(_ path: String) -> [String] {
         path.split(separator: "/").filter { $0 != "." }.map(String.init)
     }
@@ -35,7 +35,7 @@ extension SimulatedDisk {
         }
     }
 
-    /// The folder that a path is in, and the last part of the path.
+    /// Returns the parent directory and the last component of a path.
     func place(of path: String) throws(DiskError) -> (directory: StoredDirectory, name: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast() else { throw .invalid(path) }
@@ -49,7 +49,7 @@ extension SimulatedDisk {
 
     // MARK: For tests
 
-    /// The paths of all files, in ascending order of folders and names.
+    /// Returns the paths of all files, sorted by directory and name.
     package func files(under path: String = "/") -> [String] {
         guard case .directory(let start) = entry(at: path) else { return [] }
         let parts: [String] = SimulatedDisk.parts(path)
@@ -60,19 +60,19 @@ extension SimulatedDisk {
         return found
     }
 
-    /// What programs see in a file; nil when there is none.
+    /// Returns a file's contents as processes see them, or nil if it does not exist.
     package func contents(of path: String) -> [UInt8]? {
         guard case .file(let file) = entry(at: path) else { return nil }
         return file.content.allBytes
     }
 
-    /// What a loss of power is sure to leave of a file, provided that its name is durable.
+    /// Returns the contents that are certain to survive a power failure, provided that the file's name is durable.
     package func durableContents(of path: String) -> [UInt8]? {
         guard case .file(let file) = entry(at: path) else { return nil }
         return file.durable.allBytes
     }
 
-    /// Puts a file there, durably and without an operation; makes its folders.
+    /// Durably creates a file and its directories, without a disk operation.
     package func plant(_ bytes: [UInt8], at path: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast() else { return }
@@ -95,7 +95,7 @@ extension SimulatedDisk {
         directory.durableNames[name] = .file(file)
     }
 
-    /// Takes a file away, durably and without an operation.
+    /// Durably removes a file, without a disk operation.
     package func vanish(_ path: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast(), case .directory(let directory) = entry(at: parts.joined(separator: "/"))
@@ -106,24 +106,24 @@ extension SimulatedDisk {
         directory.durableNames[name] = nil
     }
 
-    /// How many bytes a file has; 0 when there is none.
+    /// Returns the size of a file, or 0 if it does not exist.
     package func size(of path: String) -> Int {
         guard case .file(let file) = entry(at: path) else { return 0 }
         return file.content.byteCount
     }
 
-    /// Inverts one bit of a file; does nothing when there is no such byte.
+    /// Inverts one bit of a file. Does nothing if the byte does not exist.
     package func flipBit(_ bit: Int, ofByte offset: Int, in path: String) {
         guard case .file(let file) = entry(at: path) else { return }
         file.flipBit(bit, ofByte: offset)
     }
 
-    /// Has every read of some bytes of a file fail from now on, as where a disk has a bad sector.
+    /// Makes all reads of a byte range fail, like a bad sector.
     package func wearOut(_ bytes: Range<Int>, in path: String) {
         if case .file(let file) = entry(at: path) { file.unreadable = bytes }
     }
 
-    /// Inverts a bit of a file that the seed chooses; returns which byte, or nil for a file that is empty or missing.
+    /// Inverts a random bit of a file. Returns the byte offset, or nil if the file is empty or missing.
     @discardableResult
     package func flipRandomBit(in path: String) -> Int? {
         guard case .file(let file) = entry(at: path), file.content.byteCount > 0 else { return nil }
@@ -132,7 +132,7 @@ extension SimulatedDisk {
         return offset
     }
 
-    /// Inverts a bit of some file below a folder; returns the file.
+    /// Inverts a bit of a random file under a directory, and returns the file's path.
     @discardableResult
     package func flipRandomBit(under path: String) -> String? {
         let candidates: [String] = files(under: path).filter { (contents(of: $0) ?? []).isEmpty == false }

@@ -1,21 +1,21 @@
 import Environment
 import Primitives
 
-/// The disk of one machine, which outlives its processes: files in memory, with what is durable kept apart.
+/// The disk of one machine, which outlives its processes. Files are in memory, with durable state tracked separately.
 ///
 ///     write ──▶ content ──sync──▶ durable         a kill leaves content, a crash leaves durable
 ///     create, rename, link, remove ──syncDirectory──▶ durable names
 ///
-/// On a loss of power every unsynced change is by itself kept, lost or torn. Programs reach the disk through
-/// `Host.disk`; what is here is for tests: faults, damage and a look inside.
+/// On a power failure, each unsynced change is independently kept, lost or torn. Processes use the disk through
+/// `Host.disk`. This interface is for tests: fault injection, corruption and inspection.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedDisk: @unchecked Sendable {
     package var faults = DiskFaults()
-    /// The machine loses its power as soon as it starts the operation after this many; that operation is then in flight,
-    /// so it is kept, lost or torn. Nil for never.
+    /// If set, the power fails when the next operation after this many starts. That operation is in flight, so it is
+    /// kept, lost or torn.
     package var crashAfterOperation: Int?
-    /// How many operations have been started, those that failed included. `readIfCached` and `close` do not count.
+    /// The number of operations started, including failed ones. `readIfCached` and `close` do not count.
     package private(set) var operationCount = 0
 
     let root = StoredDirectory()
@@ -23,7 +23,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     var lockedDirectories: [StoredDirectory] = []
     var openPaths: [(number: Int, path: String, file: StoredFile)] = []
     var generator: SeededGenerator
-    /// Takes the power of the machine away.
+    /// Cuts the machine's power.
     var stopMachine: () -> Void = {}
     private var changeSequence: UInt64 = 0
     private var handleNumber = 0
@@ -34,9 +34,9 @@ package final class SimulatedDisk: @unchecked Sendable {
         self.generator = generator
     }
 
-    // MARK: Life of an operation
+    // MARK: Operations
 
-    /// What becomes of an operation that starts now.
+    /// The outcome of an operation that starts now.
     enum Fate {
         case goesOn
         case fails
@@ -64,7 +64,7 @@ package final class SimulatedDisk: @unchecked Sendable {
         return latency
     }
 
-    /// The number of the next change, ascending.
+    /// Returns the next change sequence number.
     func nextChange() -> UInt64 {
         changeSequence += 1
         return changeSequence
@@ -107,13 +107,12 @@ package final class SimulatedDisk: @unchecked Sendable {
 
     // MARK: Space
 
-    /// Bytes that can still be added.
     var freeByteCount: Int {
         guard let capacity = faults.capacityByteCount else { return 1 << 42 }
         return max(0, capacity - usedByteCount)
     }
 
-    /// The bytes of all files that have a name or an open handle.
+    /// The total size of all files that have a name or an open handle.
     package var usedByteCount: Int {
         var seen: Set<ObjectIdentifier> = []
         var total = 0
@@ -136,15 +135,15 @@ package final class SimulatedDisk: @unchecked Sendable {
         }
     }
 
-    // MARK: Ends
+    // MARK: Kills and power failures
 
-    /// The process is gone: what it wrote stays, what it held is free.
+    /// Handles the end of the process: its writes remain, and its handles and locks are released.
     func processEnded() {
         openPaths = []
         lockedDirectories = []
     }
 
-    /// The power is gone.
+    /// Simulates a power failure.
     func losePower() {
         let mode: PowerLoss
         switch generator.below(8) {
@@ -176,7 +175,6 @@ package final class SimulatedDisk: @unchecked Sendable {
     }
 }
 
-/// Whether `part` is inside `text`.
 private func contains(_ text: String, _ part: String) -> Bool {
     let text = Array(text.utf8)
     let part = Array(part.utf8)

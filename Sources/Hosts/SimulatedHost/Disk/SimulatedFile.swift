@@ -3,7 +3,7 @@ import Primitives
 
 /// An open file of a simulated disk.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedFile: DiskFile, @unchecked Sendable {
     private let path: String
     private let file: StoredFile
@@ -46,7 +46,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
             let growth: Int = max(0, offset + bytes.count - file.content.byteCount)
             let missing: Int = max(0, growth - disk.freeByteCount)
             let written: Int = max(0, bytes.count - missing)
-            // What fits is written before the disk says that it is full, as write(2) does.
+            // Like write(2), write what fits before reporting a full disk.
             let part: [UInt8] = written == bytes.count ? bytes : Array(bytes.prefix(written))
             if !part.isEmpty { file.write(part, at: offset, sequence: disk.nextChange()) }
             return written
@@ -99,7 +99,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
 
 /// An open log file of a simulated disk.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedLogFile: LogFile, @unchecked Sendable {
     let byteCount: Int
     private let path: String
@@ -126,7 +126,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         guard !mount.life.isOver, !bytes.isEmpty else { return }
         let fate: SimulatedDisk.Fate = mount.disk.begin("store", path)
         file.write([UInt8](bytes), at: offset, sequence: mount.disk.nextChange())
-        // A store is a copy in memory: it cannot fail, but the power can.
+        // A store is a memory copy and cannot fail, but the power can.
         if case .crashes = fate { mount.disk.stopMachine() }
     }
 
@@ -169,8 +169,8 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
             file.write(bytes, at: offset, sequence: sequence)
             return sequence
         } failure: {
-            // Some of it may have reached the disk. It is durable at once, so that a crash later on cannot bring it back
-            // over a newer write to the same place.
+            // A part may have reached the disk. Make it durable now, so that a later crash cannot replay it over a
+            // newer write to the same offset.
             let pages: Int = mount.disk.generator.below(bytes.count / 4_096)
             let sequence: UInt64 = mount.disk.nextChange()
             file.write(Array(bytes.prefix(pages * 4_096)), at: offset, sequence: sequence)

@@ -1,4 +1,4 @@
-/// The bytes of a simulated file, in pages; a page of zeros takes no memory, and copies share their pages.
+/// The bytes of a simulated file, in copy-on-write pages. A page of zeros takes no memory.
 struct SparseBytes {
     private static let pageByteCount = 4_096
 
@@ -11,7 +11,7 @@ struct SparseBytes {
         bytes.withUnsafeBytes { write($0, at: 0) }
     }
 
-    /// Makes the file `count` bytes long, cutting it or adding zeros.
+    /// Truncates or zero-extends the file to `count` bytes.
     mutating func resize(to count: Int) {
         let wanted: Int = (count + SparseBytes.pageByteCount - 1) / SparseBytes.pageByteCount
         if count < byteCount {
@@ -46,7 +46,7 @@ struct SparseBytes {
         }
     }
 
-    /// Fills `target` from `offset` on; returns how many bytes there were.
+    /// Reads at `offset` into `target`, and returns the number of bytes read.
     func read(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int {
         guard offset < byteCount else { return 0 }
         let total: Int = min(target.count, byteCount - offset)

@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// The net as one process sees it. Nothing in it is encrypted: who asks for that is refused.
+/// The network as one process sees it. It does not support TLS and rejects requests for it.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MachineNetwork: Network, @unchecked Sendable {
     private let port: MachinePort
     private let life: ProcessLife
@@ -50,7 +50,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
         guard isReachable(target), there &+ back <= limit else { throw await timeOut(address, limit) }
         await world.pause(nanoseconds: there, on: life.clockLane)
 
-        // The other side may have changed while the request was under way.
+        // The peer's state may have changed while the request was in flight.
         guard let reached = network.port(of: address.host, from: port), isReachable(reached) else {
             throw await timeOut(address, limit &- there)
         }
@@ -86,7 +86,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
         return [SocketAddress(host: parts, port: wanted)]
     }
 
-    /// Makes both ends of a connection and opens the one at the listener; returns the other.
+    /// Creates both ends of a connection, opens the server end, and returns the client end.
     private func accept(
         by listener: SimulatedListener, at reached: MachinePort, _ address: SocketAddress, on loop: any Loop,
         _ clientLane: Lane

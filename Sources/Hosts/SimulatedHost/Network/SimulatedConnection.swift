@@ -3,16 +3,16 @@ import Primitives
 
 /// One end of a simulated stream.
 ///
-///     send ─▶ unsent ─(window, cuts)─▶ under way ─(latency)─▶ arrived ─(not paused)─▶ unconsumed ─▶ handler
+///     send ─▶ unsent ─(window, cuts)─▶ in flight ─(latency)─▶ arrived ─(not paused)─▶ unconsumed ─▶ handler
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedConnection: Connection, @unchecked Sendable {
     let loop: any Loop
     let localAddress: SocketAddress
     let remoteAddress: SocketAddress
     let localMachine: Int
     let remoteMachine: Int
-    /// The other end; nil when this one has ended.
+    /// The other end. Nil once this end is closed.
     var peer: SimulatedConnection?
 
     private unowned let world: SimulatedWorld
@@ -23,17 +23,17 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var isSendingOver = false
     private var hasSentEnd = false
     private var isLeaving = false
-    /// Whether the process of this end is gone, so that nobody answers what comes.
+    /// Whether this end's process is gone, so that incoming data gets no response.
     private var hasVanished = false
 
     private var unsent: [UInt8] = []
-    /// How much of the front of `unsent` has left already.
+    /// The number of bytes at the front of `unsent` that have already been sent.
     private var unsentStart = 0
-    /// Whether `drained` is owed: there were bytes that could not leave, or the owner has seen some.
+    /// Whether `drained` is owed, because some bytes could not be sent or the owner has seen unsent bytes.
     private var hadUnsent = false
-    /// Bytes that have left and that the other side has not read.
+    /// The number of bytes sent that the peer has not read.
     private var windowUsedByteCount = 0
-    /// When the last piece arrives at the other side: pieces do not overtake each other.
+    /// The arrival time of the last packet at the peer. Packets never overtake each other.
     private var lastArrivalNanoseconds: UInt64 = 0
 
     private var arrived: [[UInt8]] = []
@@ -63,7 +63,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         return queuedByteCount
     }
 
-    /// What is sent while something is shown leaves afterwards, as with the system.
+    /// As in `SystemConnection`, output produced during a read is sent after that read.
     func send(_ bytes: inout ByteWriter) {
         defer { bytes.removeAll() }
         guard !hasEnded, !isClosing, !isSendingOver, !bytes.isEmpty else { return }
@@ -93,7 +93,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         pump()
     }
 
-    // MARK: What the net uses
+    // MARK: Network interface
 
     func joins(_ a: Int, _ b: Int) -> Bool {
         (localMachine == a && remoteMachine == b) || (localMachine == b && remoteMachine == a)
@@ -105,11 +105,11 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         read()
     }
 
-    /// Puts as much under way as the window takes.
+    /// Transmits as much as the window allows.
     func pump() {
         guard !hasEnded, let peer, !world.network.isCut(from: localMachine, to: remoteMachine) else { return }
         let link: LinkBehavior = world.network.link(from: localMachine, to: remoteMachine)
-        // A window that is nearly full is left to empty, or the stream would go on in ever smaller pieces.
+        // Wait for a nearly full window to drain, or the stream would continue in ever smaller packets.
         while queuedByteCount > 0,
             link.windowByteCount - windowUsedByteCount >= min(queuedByteCount, max(1, link.windowByteCount / 4))
         {
@@ -150,7 +150,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
         let piece: [UInt8] = Array(unsent[unsentStart..<(unsentStart + count)])
         unsentStart += count
-        // The front is dropped rarely, so that a long queue is not moved for every piece.
+        // Compact the queue rarely, so that a long queue is not moved for every packet.
         if unsentStart * 2 >= unsent.count {
             unsent.removeFirst(unsentStart)
             unsentStart = 0
@@ -158,7 +158,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         return piece
     }
 
-    /// Breaks the connection now, for both ends.
+    /// Resets both ends of the connection immediately.
     func reset() {
         world.record("reset \(localAddress) \(remoteAddress)")
         let other: SimulatedConnection? = peer
@@ -166,12 +166,12 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         other?.breakHere(afterNanoseconds: 0)
     }
 
-    /// Breaks this end when the news has had time to travel.
+    /// Resets this end after the network latency.
     func resetLater() {
         breakHere(afterNanoseconds: world.network.latencyNanoseconds(from: remoteMachine, to: localMachine))
     }
 
-    /// Ends without a word: the process of this end is gone.
+    /// Closes this end without notifying the peer, because its process is gone.
     func vanish() {
         hasEnded = true
         hasVanished = true
@@ -192,7 +192,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         _ = world.schedule(afterNanoseconds: arrival - world.nowNanoseconds, on: peer.lane) { news(peer) }
     }
 
-    /// Tells the other end that nobody is here any more, behind all that was sent before.
+    /// Sends a reset to the other end, after all data sent earlier.
     private func refuse(_ sender: SimulatedConnection) {
         if !hasVanished { deliver(to: sender) { $0.breakHere(afterNanoseconds: 0) } }
     }
@@ -208,9 +208,9 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         read()
     }
 
-    /// Hands over what has arrived, unless the owner does not want it now.
+    /// Delivers the data that has arrived, unless reading is paused.
     ///
-    /// - Parameter showsAgain: whether what the owner left is shown even when nothing new has come.
+    /// - Parameter showsAgain: whether to redeliver unconsumed input even if nothing new has arrived.
     private func read(showsAgain: Bool = false) {
         guard handler != nil, !isReading, !hasEnded else { return }
         isReading = true
@@ -223,7 +223,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         while !arrived.isEmpty, !isPaused || isClosing, !hasEnded {
             let piece: [UInt8] = arrived.removeFirst()
             readByteCount += piece.count
-            if isClosing { continue }  // nobody wants it any more
+            if isClosing { continue }  // discard input while closing
             unconsumed.append(contentsOf: piece)
             hasHandedOver = true
             show()
@@ -233,12 +233,12 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         isReading = false
         if queuedByteCount > 0 || isClosing { pump() }
         if readByteCount > 0 { acknowledge(readByteCount) }
-        // An owner that has paused is told at once: it may be waiting for a queue that never empties.
+        // Notify a paused owner immediately, because it may be waiting for a queue that never drains.
         guard hasOtherSideEnded, !isToldOfEnd, arrived.isEmpty || isPaused, !hasEnded else { return }
         isToldOfEnd = true
         let staysOpen: Bool = isClosing ? peer?.hasEnded == false : handler?.inputEnded() ?? false
         guard !staysOpen else { return }
-        // Whoever has only ended his sending still listens.
+        // A peer that has only half-closed is still reading.
         if let peer, peer.isSendingOver, !hasSentEnd { deliver(to: peer) { $0.otherSideEnded() } }
         end(nil)
     }
@@ -270,7 +270,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         hasEnded = true
         world.record("end \(localAddress) \(remoteAddress)")
         let owner: (any ConnectionHandler)? = handler
-        // Whoever was told before that nothing more comes hears now that nobody reads either.
+        // The peer has already seen the half-close. Now it learns that this end has stopped reading too.
         if isSendingOver, let peer { refuse(peer) }
         handler = nil
         unsent = []

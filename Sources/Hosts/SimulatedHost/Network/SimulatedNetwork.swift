@@ -1,36 +1,36 @@
 import Environment
 import Primitives
 
-/// How one direction between two machines behaves.
+/// The behavior of the link from one machine to another.
 package struct LinkBehavior: Sendable {
     package var latency = SimulatedLatency(minimum: .microseconds(50), maximum: .microseconds(500))
-    /// How often a piece of the stream, instead of arriving, resets its connection; from 0 to 1.
+    /// The probability that a packet resets its connection instead of arriving, from 0 to 1.
     package var resetProbability: Double = 0
-    /// How often the stream is cut into smaller pieces than were sent, from 0 to 1.
+    /// The probability that sent data is split into smaller packets, from 0 to 1.
     package var splitProbability: Double = 0.25
-    /// How many bytes of one connection may be under way or unread at the other side.
+    /// The maximum number of bytes of one connection that may be in flight or unread at the peer.
     package var windowByteCount = 256 * 1_024
 
     package init() {}
 }
 
-/// The net of a world: who listens where, what is under way, which directions are cut.
+/// The network of a world: its listeners, the data in flight, and the links that are cut.
 ///
-/// Streams keep their order; between streams the seed decides. A cut direction holds what is sent until it is healed, as
-/// TCP does, and connection attempts through it time out.
+/// Each stream preserves its order; the seed decides the order between streams. A cut link holds back data until it is
+/// healed, as TCP does, and connection attempts across it time out.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedNetwork: @unchecked Sendable {
-    /// How directions behave for which nothing else is set.
+    /// The behavior of links that have no specific setting.
     package var defaultLink = LinkBehavior()
 
     var generator: SeededGenerator
     private var ports: [MachinePort] = []
     private var links: [Direction: LinkBehavior] = [:]
     private var cuts: Set<Direction> = []
-    /// Live connections, both ends, in the order in which they were made.
+    /// Both ends of all open connections, in creation order.
     private var connections: [SimulatedConnection] = []
-    /// Ends whose other side lost its power: they are reset when that machine is back.
+    /// Connection ends whose peer lost power. They are reset when that machine restarts.
     private var widows: [(machine: Int, end: SimulatedConnection)] = []
 
     private struct Direction: Hashable {
@@ -44,12 +44,12 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     // MARK: For tests
 
-    /// Sets how bytes travel from one machine to another.
+    /// Sets the behavior of the link from one machine to another.
     package func setLink(from source: SimulatedMachine, to target: SimulatedMachine, _ behavior: LinkBehavior) {
         links[Direction(source: source.number, target: target.number)] = behavior
     }
 
-    /// Changes one thing about how bytes travel from one machine to another.
+    /// Modifies the behavior of the link from one machine to another.
     package func changeLink(
         from source: SimulatedMachine, to target: SimulatedMachine, _ change: (inout LinkBehavior) -> Void
     ) {
@@ -78,7 +78,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
         for connection in connections { connection.pump() }
     }
 
-    /// Heals everything.
+    /// Heals all cuts.
     package func healAll() {
         cuts = []
         for connection in connections { connection.pump() }
@@ -89,10 +89,10 @@ package final class SimulatedNetwork: @unchecked Sendable {
         for connection in connections where connection.joins(a.number, b.number) { connection.reset() }
     }
 
-    /// How many connections are open, counted at both ends.
+    /// The number of open connection ends. Each connection has two.
     package var openEndCount: Int { connections.count }
 
-    // MARK: What the parts of the world use
+    // MARK: Interface for other parts of the world
 
     func attach(_ port: MachinePort) {
         if port.number <= ports.count {
@@ -102,7 +102,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
         }
     }
 
-    /// The machine that has an address, seen from `origin`.
+    /// Returns the machine that has an address, as seen from `origin`.
     func port(of host: [UInt8], from origin: MachinePort) -> MachinePort? {
         if let port = ports.first(where: { $0.host == host }) { return port }
         return MachinePort.isLoopback(host) || MachinePort.isAny(host) ? ports[origin.number - 1] : nil
@@ -137,7 +137,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
         widows.removeAll { $0.end === connection }
     }
 
-    /// Ends every connection of a process that is gone; the other sides hear of it unless the machine fell silent.
+    /// Closes all connections of a process that has ended. The peers get a reset unless `silently` is set.
     func processEnded(on machine: Int, silently: Bool) {
         ports[machine - 1].state = silently ? .off : .killed
         ports[machine - 1].listeners = []
@@ -149,14 +149,14 @@ package final class SimulatedNetwork: @unchecked Sendable {
         }
     }
 
-    /// A machine that is back resets what its former process left open.
+    /// Resets the connections that the restarted machine's previous process left open.
     func processStarted(on machine: Int) {
         for widow in widows where widow.machine == machine { widow.end.resetLater() }
         widows.removeAll { $0.machine == machine }
     }
 }
 
-/// Where one process of a machine is attached to the net: its address and who listens on it.
+/// The network interface of one process on a machine: its address and its listeners.
 final class MachinePort {
     enum State {
         case running, killed, off
@@ -175,7 +175,7 @@ final class MachinePort {
         self.host = host
     }
 
-    /// A port that nobody listens on.
+    /// Returns an ephemeral port that has no listener.
     func freePort() -> UInt16 {
         repeat {
             lastFreePort = lastFreePort == .max ? 49_152 : lastFreePort + 1
@@ -192,9 +192,9 @@ final class MachinePort {
     }
 }
 
-/// Somebody who listens in a world.
+/// A listening socket in a world.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedListener: Listener, @unchecked Sendable {
     let address: SocketAddress
     let makeHandler: @Sendable (any Loop) -> any ConnectionHandler
@@ -216,19 +216,19 @@ final class SimulatedListener: Listener, @unchecked Sendable {
         port.listeners.removeAll { $0 === self }
     }
 
-    /// The loop of the next connection: each in turn.
+    /// Returns the loop for the next connection, round-robin.
     func nextLoop() -> any Loop {
         accepted += 1
         return loops[(accepted - 1) % loops.count]
     }
 
-    /// Whether nobody else can listen at `other` at the same time.
+    /// Whether this listener conflicts with another one at `other`.
     func occupies(_ other: SocketAddress) -> Bool {
         address.port == other.port
             && (address.host == other.host || MachinePort.isAny(address.host) || MachinePort.isAny(other.host))
     }
 
-    /// Whether somebody who asks for `host` means this listener.
+    /// Whether this listener accepts connections to `host`.
     func accepts(_ host: [UInt8]) -> Bool {
         MachinePort.isAny(address.host) || address.host == host
             || (MachinePort.isLoopback(host) && MachinePort.isLoopback(address.host))

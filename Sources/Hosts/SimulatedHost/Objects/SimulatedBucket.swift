@@ -2,7 +2,7 @@ import Primitives
 
 /// The contents and traffic of a simulated bucket, for tests to inspect and change without delays or faults.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedBucket: @unchecked Sendable {
     package var uploadedByteCount: Int = 0
     package var downloadedByteCount: Int = 0

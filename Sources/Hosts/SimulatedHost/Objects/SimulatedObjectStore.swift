@@ -1,6 +1,6 @@
 import Environment
 
-/// The object storage of a world, as one process reaches it.
+/// The object storage of a world, as one process sees it.
 struct SimulatedObjectService: ObjectService {
     let objects: SimulatedObjects
     let machine: String
@@ -12,7 +12,7 @@ struct SimulatedObjectService: ObjectService {
     }
 }
 
-/// A simulated bucket behind the delays and faults of its world.
+/// Access to a simulated bucket, subject to the world's delays and faults.
 struct SimulatedObjectStore: ObjectStore {
     let service: SimulatedObjectService
     let bucket: SimulatedBucket
@@ -76,9 +76,9 @@ struct SimulatedObjectStore: ObjectStore {
     }
 }
 
-/// Is as strict as S3 about the sizes of parts.
+/// An upload that is as strict as S3 about part sizes.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 private final class SimulatedUpload: ObjectUpload, @unchecked Sendable {
     let partByteCount: Int
     private let store: SimulatedObjectStore

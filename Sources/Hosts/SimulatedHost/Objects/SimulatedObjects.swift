@@ -5,16 +5,16 @@ import Primitives
 ///     world.objects.faults.failureAfterEffect = 0.1
 ///     world.objects["bucket"].corrupt("prefix/manifest.json")
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedObjects: @unchecked Sendable {
     package struct Faults: Sendable {
         /// The probability that a request fails without an effect.
         package var failureBeforeEffect: Double = 0
-        /// The probability that a request has its effect and then fails.
+        /// The probability that a request takes effect and then fails.
         package var failureAfterEffect: Double = 0
         /// The probability that a read returns too few bytes, without an error.
         package var truncatedRead: Double = 0
-        /// How long a request takes. Its effect is at half of that time.
+        /// The latency of a request. It takes effect halfway through.
         package var delay: ClosedRange<Duration> = Duration.milliseconds(1)...Duration.milliseconds(1)
         package var isUnreachable: Bool = false
         /// The names of machines that cannot reach the service.
@@ -38,9 +38,9 @@ package final class SimulatedObjects: @unchecked Sendable {
     }
 
     package var faults: Faults = Faults()
-    /// Sees every request just before its effect, and can make it fail.
+    /// Called for every request just before it takes effect, and can make it fail.
     package var intercept: ((Request) -> Failure?)?
-    /// Small, so that the files of tests have several parts.
+    /// Small, so that test files have several parts.
     package var partByteCount: Int = 16 << 10
     private var buckets: [String: SimulatedBucket] = [:]
     private var generator: SeededGenerator

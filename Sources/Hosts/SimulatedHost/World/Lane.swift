@@ -1,10 +1,10 @@
 import Environment
 
-/// A queue of jobs that run one after another, in the order they came: a loop, a disk or a clock of one machine.
+/// A serial FIFO job queue that represents a loop, a disk or a clock of one machine.
 ///
-/// The world picks freely between lanes and never inside one.
+/// The world interleaves lanes arbitrarily, but never reorders jobs within a lane.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class Lane: TaskExecutor, @unchecked Sendable {
     enum Job {
         case task(UnownedJob)
@@ -13,9 +13,9 @@ final class Lane: TaskExecutor, @unchecked Sendable {
 
     let number: Int
     unowned let world: SimulatedWorld
-    /// A dead lane belongs to a process that has ended: its jobs vanish.
+    /// A dead lane belongs to a process that has ended. Its jobs are dropped.
     private(set) var isDead = false
-    /// A suspended lane keeps what it is given and runs none of it.
+    /// A suspended lane queues jobs without running them.
     var isSuspended = false
     private var jobs: [Job] = []
     private var head = 0
@@ -45,7 +45,7 @@ final class Lane: TaskExecutor, @unchecked Sendable {
         return job
     }
 
-    /// Drops what waits and whatever comes later.
+    /// Drops all queued and future jobs.
     func die() {
         isDead = true
         jobs.removeAll()
@@ -64,9 +64,9 @@ final class Lane: TaskExecutor, @unchecked Sendable {
     }
 }
 
-/// A job that waits for its virtual time.
+/// A job scheduled for a virtual time.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedTimer: LoopTimer, @unchecked Sendable {
     let dueNanoseconds: UInt64
     let sequence: UInt64
@@ -93,13 +93,13 @@ final class SimulatedTimer: LoopTimer, @unchecked Sendable {
     }
 }
 
-/// Timers by due time, then by the order in which they were set.
+/// A heap of timers, ordered by due time and then by creation order.
 struct TimerHeap {
     private var timers: [SimulatedTimer] = []
 
     var first: SimulatedTimer? { timers.first }
 
-    /// Lets go of what timers of ended lanes keep: it may be what keeps them.
+    /// Releases the jobs of timers on dead lanes, which may be part of a retain cycle.
     func cancelDead() {
         for timer in timers where timer.lane.isDead { timer.cancel() }
     }

@@ -1,9 +1,9 @@
 package import Environment
 import Primitives
 
-/// A loop of a simulated machine: a lane that others give jobs to.
+/// A loop of a simulated machine, backed by a lane.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedLoop: Loop, @unchecked Sendable {
     package let index: Int
     let lane: Lane
@@ -30,9 +30,9 @@ package final class SimulatedLoop: Loop, @unchecked Sendable {
     }
 }
 
-/// Background work in a world: tasks on the lane of their loop, their names part of the history.
+/// Runs background work as tasks on their loop's lane, and records their names in the history.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SimulatedBackground: Background, @unchecked Sendable {
     private unowned let world: SimulatedWorld
 
@@ -70,9 +70,9 @@ private final class SimulatedWork: BackgroundWork {
     }
 }
 
-/// The next bits of a seed.
+/// Deterministic entropy derived from a seed.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class SeededEntropy: Entropy, @unchecked Sendable {
     private var generator: SeededGenerator
 

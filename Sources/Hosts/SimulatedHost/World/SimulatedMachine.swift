@@ -1,12 +1,12 @@
 package import Environment
 import Primitives
 
-/// One life of the process on a machine, from its start to its end.
+/// The lifetime of one process on a machine.
 ///
-/// What a process holds (loops, open files, connections) refers to its life; when that is over, nothing it awaits
-/// returns and nothing it does has an effect.
+/// The process's loops, open files and connections refer to it. After it ends, nothing that the process awaits returns,
+/// and nothing that it does has an effect.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class ProcessLife: @unchecked Sendable {
     let loopLanes: [Lane]
     let diskLane: Lane
@@ -27,27 +27,27 @@ final class ProcessLife: @unchecked Sendable {
     }
 }
 
-/// A machine of a world: a disk that outlives its processes, a clock, an address, and the process that runs now.
+/// A machine in a world: a disk that outlives its processes, a clock, an address, and the current process.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedMachine: @unchecked Sendable {
     package enum State: Sendable {
         case running
-        /// The process is gone; the system is up and refuses connections.
+        /// The process is gone, but the machine is up and refuses connections.
         case killed
-        /// The machine is gone; nothing answers.
+        /// The machine is powered off and does not respond.
         case off
     }
 
     package let name: String
     package let disk: SimulatedDisk
     package let time: SimulatedTime
-    /// What the running process was given. After `restart()` it is another.
+    /// The host of the current process. `restart()` replaces it.
     package private(set) var host: Host
     package private(set) var state: State = .running
-    /// Whether the process stands still, as after SIGSTOP.
+    /// Whether the process is stopped, as after SIGSTOP.
     package private(set) var isSuspended = false
-    /// The machine's place in its world, from 1.
+    /// The machine's number in its world, starting at 1.
     package let number: Int
     let hostAddress: [UInt8]
     private unowned let world: SimulatedWorld
@@ -73,12 +73,12 @@ package final class SimulatedMachine: @unchecked Sendable {
         disk.stopMachine = { [weak self] in self?.stopByDisk() }
     }
 
-    /// Where the machine can be reached.
+    /// Returns the machine's address with a port.
     package func address(port: UInt16) -> SocketAddress {
         SocketAddress(host: hostAddress, port: port)
     }
 
-    /// Ends the process as SIGKILL does: what it wrote stays, its connections are reset, its locks are free.
+    /// Kills the process like SIGKILL: its writes remain, its connections are reset, and its locks are released.
     package func kill() {
         guard state == .running else { return }
         world.record("kill \(name)")
@@ -87,8 +87,8 @@ package final class SimulatedMachine: @unchecked Sendable {
         world.network.processEnded(on: number, silently: false)
     }
 
-    /// Takes the power away: the process ends, what the disk had not made durable is kept, lost or torn by the seed, and
-    /// other machines hear nothing.
+    /// Simulates a power failure. The process ends, the seed decides whether unsynced changes are kept, lost or torn,
+    /// and peers are not notified.
     package func crash() {
         guard state != .off else { return }
         world.record("crash \(name)")
@@ -98,7 +98,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         disk.losePower()
     }
 
-    /// Lets the process stand still, as SIGSTOP does: its connections stay and its timers pile up.
+    /// Stops the process like SIGSTOP: its connections stay open and its due timers accumulate.
     package func suspend() {
         guard state == .running, !isSuspended else { return }
         world.record("suspend \(name)")
@@ -106,7 +106,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         world.suspend(life.lanes)
     }
 
-    /// Lets the process run on, as SIGCONT does.
+    /// Continues the process like SIGCONT.
     package func resume() {
         guard isSuspended else { return }
         world.record("resume \(name)")
@@ -114,7 +114,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         world.resume(life.lanes)
     }
 
-    /// Starts the next process, on the same disk; a running one is killed first.
+    /// Starts a new process on the same disk, first killing the running one, if any.
     @discardableResult
     package func restart() -> Host {
         if state == .running { kill() }
@@ -159,7 +159,7 @@ package final class SimulatedMachine: @unchecked Sendable {
 }
 
 extension SimulatedWorld {
-    /// Takes the power of a machine away.
+    /// Simulates a power failure of a machine.
     package func crash(_ machine: SimulatedMachine) {
         machine.crash()
     }

@@ -1,7 +1,7 @@
 import Environment
 import Primitives
 
-/// Hashes in the form of bcrypt that take their time and are no work: worlds have logins by the thousand.
+/// Fake bcrypt hashes that take virtual time but almost no CPU time, because simulations have thousands of logins.
 struct SimulatedPasswordHashing: PasswordHashing {
     private static let settingByteCount = 29
     private static let pause: Duration = .milliseconds(50)

@@ -1,10 +1,10 @@
 import Environment
 
-/// The clock of one machine: virtual time, with a wall clock that a test can set wrong.
+/// The clock of one machine: virtual time, with a wall clock that a test can skew.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedTime: TimeSource, @unchecked Sendable {
-    /// What the wall clock shows when a world begins: 2024-01-01 UTC.
+    /// The wall clock time at the start of a world: 2024-01-01 UTC.
     package static let startMicroseconds: Int64 = 1_704_067_200_000_000
 
     /// How far the wall clock is ahead of the world's; negative when it is behind.
@@ -25,15 +25,15 @@ package final class SimulatedTime: TimeSource, @unchecked Sendable {
         return SimulatedTime.startMicroseconds &+ elapsed &+ skewMicroseconds &+ driftMicroseconds
     }
 
-    /// A second ahead of the world, so that code which takes 0 for "never" is not helped by luck.
+    /// Offset by one second, so that code that uses 0 for "never" cannot work by accident.
     package var monotonicNanoseconds: UInt64 { world.nowNanoseconds &+ 1_000_000_000 }
 
-    /// Moves the wall clock by a jump, forwards or back.
+    /// Steps the wall clock forward or backward.
     package func jump(byMicroseconds jump: Int64) {
         skewMicroseconds = skewMicroseconds &+ jump
     }
 
-    /// Lets the wall clock run at another speed from now on; what it has drifted so far stays.
+    /// Changes the wall clock's drift rate, keeping the drift accumulated so far.
     package func drift(partsPerMillion: Int64) {
         skewMicroseconds = skewMicroseconds &+ driftMicroseconds
         driftStartNanoseconds = world.nowNanoseconds
@@ -55,7 +55,7 @@ package final class SimulatedTime: TimeSource, @unchecked Sendable {
         if !finished { throw CancellationError() }
     }
 
-    /// Gives the clock the lane of the process that now runs.
+    /// Attaches the clock to the lane of the new process.
     func move(to lane: Lane) {
         self.lane = lane
     }
@@ -66,9 +66,9 @@ package final class SimulatedTime: TimeSource, @unchecked Sendable {
     }
 }
 
-/// One task that sleeps: woken once, by its timer or by its cancellation.
+/// A sleeping task, woken once by either its timer or its cancellation.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 private final class Sleeper: @unchecked Sendable {
     var continuation: UnsafeContinuation<Bool, Never>?
     var timer: SimulatedTimer?

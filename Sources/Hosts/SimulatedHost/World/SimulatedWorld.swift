@@ -1,31 +1,30 @@
 package import Environment
 package import Primitives
 
-/// A world that follows from a seed: machines with disks, clocks and a network, all in one thread and in virtual time.
+/// A deterministic simulation of machines with disks, clocks and a network, on one thread and in virtual time.
 ///
 ///     let world = SimulatedWorld(seed: 42)
 ///     let machine = world.makeHost(name: "a", loopCount: 2)
 ///     let names = try world.run { try await machine.host.disk.list("/") }
 ///
-/// Jobs run in lanes. Among the lanes that have a job at this virtual time the seed picks the next; when none has, time
-/// jumps to the next timer. The same seed and the same program give the same `traceHash` on every run. What runs in
-/// a world must not use `Task { }`, `Task.sleep` or anything else that leaves its executors.
+/// Jobs run in lanes. The seed picks the next lane among those with a ready job; if there is none, time jumps to the
+/// next timer. The same seed and program produce the same `traceHash` on every run. Code in a world must not use `Task
+/// { }`, `Task.sleep` or anything else that leaves the world's executors.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time: the one that
-/// calls `run`.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time: the one that calls
+/// `run`.
 package final class SimulatedWorld: @unchecked Sendable {
     package let seed: UInt64
     /// Virtual time since the world began.
     package private(set) var nowNanoseconds: UInt64 = 0
     /// How many jobs have run.
     package private(set) var stepCount = 0
-    /// The most jobs that one call to `run` may take, so that an endless loop fails instead of hanging.
+    /// The maximum number of jobs in one call to `run`, so that an infinite loop fails instead of hanging.
     package var stepLimit = 200_000_000
-    /// The net that joins the machines.
     package private(set) var network: SimulatedNetwork
     package let objects: SimulatedObjects
     package private(set) var machines: [SimulatedMachine] = []
-    /// Names of machines whose disk stopped them (`SimulatedDisk.crashAfterOperation`), in order.
+    /// The names of the machines crashed by `SimulatedDisk.crashAfterOperation`, in order.
     package internal(set) var crashedMachineNames: [String] = []
 
     private var scheduling: SeededGenerator
@@ -51,17 +50,17 @@ package final class SimulatedWorld: @unchecked Sendable {
     /// A digest of the history so far: the order of jobs, their times, and what disks and networks did.
     package var traceHash: UInt64 { trace.value }
 
-    /// Adds words of the caller's own to the history.
+    /// Adds a string to the history.
     package func record(_ words: String) {
         trace.mix(words)
     }
 
-    /// Adds a number of the caller's own to the history.
+    /// Adds a number to the history.
     package func record(_ number: Int) {
         trace.mix(number)
     }
 
-    /// A generator that follows from the seed and from how many were made before.
+    /// Returns a generator determined by the seed and by the number of generators created before it.
     package func makeGenerator() -> SeededGenerator {
         splitting.split()
     }
@@ -79,12 +78,12 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     // MARK: Driving
 
-    /// Runs `body` and everything else until `body` has returned.
+    /// Runs the simulation until `body` returns.
     ///
     /// - Parameters:
-    ///   - loop: where the body runs; a lane outside all machines when nil.
-    ///   - timeLimit: how much virtual time may pass.
-    /// - Throws: what `body` throws, or a `SimulationFailure` when it cannot go on.
+    ///   - loop: where `body` runs. Nil means a lane outside all machines.
+    ///   - timeLimit: the limit in virtual time.
+    /// - Throws: the error of `body`, or a `SimulationFailure` if it cannot make progress.
     package func run<Value: Sendable>(
         on loop: (any Loop)? = nil, timeLimit: Duration = .seconds(86_400),
         _ body: @escaping @Sendable () async throws -> Value
@@ -105,14 +104,14 @@ package final class SimulatedWorld: @unchecked Sendable {
         throw SimulationFailure.deadlock(world: description)
     }
 
-    /// Runs what is due in the next `duration` of virtual time, then moves the clock to its end.
+    /// Runs all jobs due in the next `duration` of virtual time, and advances the clock by that duration.
     package func run(for duration: Duration) throws {
         let end: UInt64 = nowNanoseconds &+ duration.wholeNanoseconds
         try drive { self.ready.isEmpty && (self.nextDueNanoseconds ?? .max) > end }
         nowNanoseconds = max(nowNanoseconds, end)
     }
 
-    /// Runs until `condition` holds; it is asked before every job.
+    /// Runs until `condition` holds. It is checked before every job.
     package func run(until condition: () -> Bool) throws {
         try drive(until: condition)
         if !condition() { throw SimulationFailure.deadlock(world: description) }
@@ -123,7 +122,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         try drive { false }
     }
 
-    /// For error messages: how to come back here.
+    /// Identifies this point of the run in error messages, so that it can be reproduced.
     package var description: String {
         "seed \(seed), \(stepCount) jobs, \(nowNanoseconds) ns, \(ready.count) lanes ready"
     }
@@ -139,9 +138,9 @@ package final class SimulatedWorld: @unchecked Sendable {
         }
     }
 
-    /// Runs one job; false when there is none.
+    /// Runs one job. Returns false if there is none.
     private func step() -> Bool {
-        // Jobs of a suspended lane become due and do not run.
+        // Timers of a suspended lane fire without making it ready, so keep advancing.
         while ready.isEmpty, nextDueNanoseconds != nil { advance() }
         guard !ready.isEmpty else { return false }
         let place: Int = ready.count == 1 ? 0 : scheduling.below(ready.count)
@@ -160,7 +159,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         return true
     }
 
-    /// Moves time to the next timer and makes the jobs of that moment ready.
+    /// Advances time to the next timer and enqueues all jobs due at that time.
     private func advance() {
         guard let due = nextDueNanoseconds else { return }
         nowNanoseconds = max(nowNanoseconds, due)
@@ -170,7 +169,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         }
     }
 
-    /// When the first timer that still counts is due.
+    /// The due time of the first timer that is still active.
     private var nextDueNanoseconds: UInt64? {
         while let timer = timers.first {
             if timer.isWanted { return timer.dueNanoseconds }
@@ -179,7 +178,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         return nil
     }
 
-    // MARK: What the parts of the world use
+    // MARK: Interface for other parts of the world
 
     func makeLane() -> Lane {
         laneCount += 1
@@ -202,7 +201,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         return timer
     }
 
-    /// Ends the lanes of a process that is gone.
+    /// Kills the lanes of a process that has ended.
     func drop(_ lanes: [Lane]) {
         for lane in lanes {
             lane.die()
@@ -211,7 +210,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         timers.cancelDead()
     }
 
-    /// Lets lanes keep their jobs instead of running them.
+    /// Makes lanes queue their jobs instead of running them.
     func suspend(_ lanes: [Lane]) {
         for lane in lanes where !lane.isSuspended {
             lane.isSuspended = true
@@ -219,7 +218,6 @@ package final class SimulatedWorld: @unchecked Sendable {
         }
     }
 
-    /// Lets suspended lanes run on.
     func resume(_ lanes: [Lane]) {
         for lane in lanes where lane.isSuspended {
             lane.isSuspended = false
@@ -227,14 +225,14 @@ package final class SimulatedWorld: @unchecked Sendable {
         }
     }
 
-    /// Waits for virtual time on `lane`; never returns when the lane dies first.
+    /// Sleeps in virtual time on `lane`. Never returns if the lane dies first.
     func pause(nanoseconds: UInt64, on lane: Lane) async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             _ = schedule(afterNanoseconds: nanoseconds, on: lane) { continuation.resume() }
         }
     }
 
-    /// Whether nothing of a machine runs now.
+    /// Whether no machine's code is currently running.
     var isOutside: Bool { currentLane == nil || currentLane === mainLane }
 
     private var outsideLane: Lane {
@@ -245,35 +243,35 @@ package final class SimulatedWorld: @unchecked Sendable {
     }
 }
 
-/// Where a body that the world runs puts its result.
+/// Holds the result of the body passed to `run`.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 private final class Outcome<Value: Sendable>: @unchecked Sendable {
     var result: Result<Value, any Error>?
 }
 
-/// Why a world cannot go on.
+/// Why a simulation cannot continue.
 package enum SimulationFailure: Error, Equatable {
-    /// Nothing is left to do, and the body has not returned: it waits for something that never happens.
+    /// No jobs are left and the body has not returned, so it is waiting for something that will never happen.
     case deadlock(world: String)
-    /// A disk stopped its machine, and the body waits for it.
+    /// A disk crashed its machine while the body was waiting for it.
     case crashed(machine: String)
     case timeLimitReached(world: String)
     case stepLimitReached(world: String)
 }
 
 extension Duration {
-    /// The duration in nanoseconds; 0 when negative, the largest number when too long.
+    /// The duration in nanoseconds, clamped to `0...UInt64.max / 2`.
     var wholeNanoseconds: UInt64 {
         let (seconds, attoseconds) = components
         if seconds < 0 || attoseconds < 0 { return 0 }
         let (product, overflow) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)
-        // Half the range: sums of a time and a delay must not wrap.
+        // Use half the range, so that adding a delay to a time cannot overflow.
         return overflow ? .max / 2 : min(.max / 2, product &+ UInt64(attoseconds) / 1_000_000_000)
     }
 }
 
-/// Waits for ever: the fate of whoever awaits a machine that is gone.
+/// Suspends forever. Used for calls into a process or machine that is gone.
 func neverReturn() async -> Never {
     while true {
         await withUnsafeContinuation { (_: UnsafeContinuation<Void, Never>) in }
