@@ -1,6 +1,6 @@
 public import DataModel
 
-/// How a change feed is read.
+/// Options for reading a change feed.
 public struct ChangeFeedOptions: Sendable {
     /// Whether to wait for new changes. Otherwise reading ends when it has caught up.
     public var follows: Bool = true
@@ -8,13 +8,13 @@ public struct ChangeFeedOptions: Sendable {
     public var tokens: ClosedRange<Int64>?
     /// `.quorum`, `.localQuorum`, `.eachQuorum` or `.all`.
     public var consistency: Consistency = .quorum
-    /// The most changes that one request fetches.
+    /// The maximum number of changes per request.
     public var pageSize: Int32 = 5_000
     /// How long a request is retried after timeouts and node failures; nil for no limit.
     public var retryTimeout: Duration? = .seconds(300)
     /// Called with each error that is retried.
     public var onRetry: (@Sendable (any Error) -> Void)?
 
-    /// Follows the whole table at `QUORUM`.
+    /// Creates options that follow the entire table at `QUORUM`.
     public init() {}
 }

@@ -1,8 +1,8 @@
-/// A place in a change feed. Store its `rawValue` to resume later, on any node.
+/// A position in a change feed. Store its `rawValue` to resume later, on any node.
 public struct ChangePosition: RawRepresentable, Hashable, Codable, Sendable {
     public let rawValue: String
 
-    /// Takes a stored position, or a time such as `2026-01-31 12:00:00Z`.
+    /// Creates a position from a stored value or from a time such as `2026-01-31 12:00:00Z`.
     public init(rawValue: String) {
         self.rawValue = rawValue
     }
@@ -13,6 +13,6 @@ public struct ChangePosition: RawRepresentable, Hashable, Codable, Sendable {
     public static let now: ChangePosition = ChangePosition(rawValue: "now")
     /// The table's rows, and then its changes without a gap.
     public static let snapshot: ChangePosition = ChangePosition(rawValue: "snapshot")
-    /// The same with the table's tombstones, for a consumer that compares timestamps.
+    /// Like `snapshot`, but includes the table's tombstones, for a consumer that compares timestamps.
     public static let snapshotWithTombstones: ChangePosition = ChangePosition(rawValue: "snapshot_with_tombstones")
 }

@@ -1,4 +1,4 @@
-/// What a row of a change feed reports.
+/// The kind of change that a row of a change feed reports.
 public enum ChangeOperation: String, Codable, Sendable {
     case insert, update, delete, snapshot, truncate, schema
     case rangeDelete = "range_delete"

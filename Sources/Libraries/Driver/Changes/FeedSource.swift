@@ -2,9 +2,9 @@ package import CQL
 import DataModel
 package import Environment
 
-/// The requests that concern one table's change feed. All are idempotent, and are retried while the cluster fails.
+/// Sends the requests for one table's change feed. All are idempotent, and are retried on transient failures.
 package struct FeedSource: Sendable {
-    /// The answer to one read.
+    /// The result of one read.
     package struct Page: Sendable {
         package let changes: [FeedRow]
         package let progress: FeedRow
@@ -23,7 +23,7 @@ package struct FeedSource: Sendable {
     private static let consumers: String = "system_distributed.change_consumers"
     private static let consumerKey: String = "keyspace_name = ? AND table_name = ? AND consumer = ?"
 
-    /// - Parameter name: the table as CQL spells it, such as `shop."Orders"`.
+    /// - Parameter name: the table name in CQL syntax, such as `shop."Orders"`.
     package init(_ name: String, session: CQLSession, options: ChangeFeedOptions) throws {
         guard case .select(let select)? = (try? CQLParser.parse("SELECT * FROM changes(\(name))"))?.statement,
             let keyspace = select.table.keyspace ?? session.keyspace
@@ -57,13 +57,14 @@ package struct FeedSource: Sendable {
             guard let row = Array(result.rows).first, let text = try row[0, as: String.self] else { return nil }
             return (ChangePosition(rawValue: text), try row[1, as: Int64.self] ?? 0)
         } catch CQLError.invalid(let message) {
-            // The table of consumers comes with the first feed. If there is none, a read has the more useful error.
+            // The consumers table is created with the first feed. If there is no feed, a read gives a more useful
+            // error.
             _ = try await read(after: .now, isFirst: true)
             throw CQLError.invalid(message: message)
         }
     }
 
-    /// - Parameter last: is overwritten even if its writer's clock was ahead of this one.
+    /// - Parameter last: the previous position, which is overwritten even if its writer's clock was ahead of this one.
     package func store(_ position: ChangePosition, of consumer: String, replacing last: StoredPosition?) async throws
         -> StoredPosition
     {
@@ -75,7 +76,7 @@ package struct FeedSource: Sendable {
     }
 
     /// - Parameter isFirst: the first read sets the token range, which later positions carry. It does not wait, because
-    ///   a retry would move `now` past the changes of the meantime.
+    ///   a retry would move `now` past the changes made in the meantime.
     func read(after position: ChangePosition, isFirst: Bool) async throws -> Page {
         var text: String = "SELECT \(FeedRow.selection) FROM changes(\(name)) WHERE position = ?"
         var values: [(any CQLEncodable)?] = [position.rawValue]

@@ -2,79 +2,79 @@ public import CQL
 import DataModel
 public import Environment
 
-/// How a session with a cluster is made.
+/// The options of a session with a cluster.
 public struct ClusterOptions: Sendable {
-    /// Version, compression, user and password, and how long to wait.
+    /// The protocol version, compression, credentials and timeouts.
     public var connection = ConnectionOptions()
-    /// How connections are encrypted; nil for not at all, or for what `connection.security` says.
+    /// The TLS settings. If nil, `connection.security` applies, which by default means no encryption.
     public var security: ClientSecurity?
-    /// One carries thousands of requests at a time.
+    /// The number of connections to each node. One connection handles thousands of concurrent requests.
     public var connectionsPerNode = 1
     /// The keyspace of unqualified names.
     public var keyspace: String?
-    /// Which nodes are asked, and which of them first.
+    /// Which nodes requests are sent to, and in what order.
     public var routing = RoutingPolicy()
-    /// When a request that has failed is sent again.
+    /// When a failed request is retried.
     public var retries = RetryPolicy()
-    /// How often a node that does not answer is tried again.
+    /// The backoff for reconnecting to an unreachable node.
     public var reconnection = ReconnectionSchedule()
-    /// Nil to wait for the first node that was asked, however slow it is.
+    /// Nil disables speculative execution, so a request waits for its first node however slow it is.
     public var speculativeExecution: SpeculativeExecution?
-    /// What requests ask for that say nothing else: their consistency above all.
+    /// The default request options, most importantly the consistency level.
     public var requestDefaults = QueryOptions(consistency: .localOne)
-    /// Whether writes carry the time of this machine's clock, so that they count in the order in which the session makes
-    /// them; without it they get the time of the node that carries them out.
+    /// Whether writes get client-side timestamps, so that they take effect in the order in which the session issues
+    /// them. Otherwise the coordinator assigns the timestamp.
     public var stampsWrites = true
-    /// How long a change of the schema is awaited on all nodes; the statement succeeds in any case.
+    /// How long to wait for schema agreement after a schema change. The statement succeeds either way.
     public var schemaAgreementLimit: Duration = .seconds(10)
-    /// Told of every event of the cluster, after the session has looked at it.
+    /// Called for every cluster event, after the session has processed it.
     public var onEvent: (@Sendable (Event) -> Void)?
-    /// Told what becomes of connections, for a log.
+    /// Called when the state of a connection changes, for logging.
     package var onNotice: (@Sendable (ConnectionNotice) -> Void)?
 
-    /// Standard options: they need neither a password nor encryption.
+    /// Creates the default options, without authentication or encryption.
     public init() {}
 }
 
-/// Asking one more node when the first is slow; the first answer counts, and the other request is given up.
+/// Sends a request to another node if the first is slow. The first response wins, and the other requests are canceled.
 ///
-/// Only for requests that may be executed twice: those that read, and those that say that they are idempotent.
+/// It applies only to reads and to requests marked as idempotent.
 public struct SpeculativeExecution: Sendable, Equatable {
-    /// How long to wait for an answer before one more node is asked. More than nearly all requests take.
+    /// How long to wait for a response before trying another node. It should exceed the latency of nearly all requests.
     public var delay: Duration
-    /// How many nodes may be asked beside the first.
+    /// The maximum number of nodes to try in addition to the first.
     public var additionalNodeCount: Int
 
-    /// Asks `additionalNodeCount` more nodes, each after another `delay`.
+    /// Tries up to `additionalNodeCount` more nodes, one after each `delay`.
     public init(delay: Duration, additionalNodeCount: Int = 1) {
         self.delay = delay
         self.additionalNodeCount = additionalNodeCount
     }
 }
 
-/// What a session does about its connections without being asked.
+/// A change in the state of a session's connections.
 package enum ConnectionNotice: Sendable {
-    /// A connection is up, after it was not.
+    /// A connection was established.
     case connected(SocketAddress)
-    /// A connection has ended that was not closed here.
+    /// A connection was closed, but not by this session.
     case lost(SocketAddress)
-    /// A node cannot be connected to, and is tried again after the pause.
+    /// Connecting to a node failed, and is retried after the delay.
     case unreachable(SocketAddress, any Error, pause: Duration)
-    /// No node answers questions about the cluster; they are tried again after the pause.
+    /// No node responded to the queries for the cluster topology. They are retried after the delay.
     case clusterUnknown(any Error, pause: Duration)
 }
 
-/// No node could carry out a request; for each that was tried, in order, why.
+/// The error for a request that no node could execute, with the reason for each node that was tried.
 public struct NoNodeAvailable: Error, Sendable, CustomStringConvertible {
-    /// What came of asking one node.
+    /// The failure of one attempt.
     public struct Attempt: Sendable {
-        /// The node that was asked.
+        /// The node that was tried.
         public let address: SocketAddress
         /// A `CQLError` or a `ClientError`.
         public let error: any Error
     }
 
-    /// In the order in which nodes were tried; empty when there was none to try.
+    /// The attempts, in order. Empty if there was no node to try.
     public let attempts: [Attempt]
 
     /// All attempts in one sentence.

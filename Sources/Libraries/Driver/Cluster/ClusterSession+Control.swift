@@ -2,11 +2,11 @@ import CQL
 import Environment
 import Synchronization
 
-/// Following the cluster: nodes that come, go, stop and start, and keyspaces that change.
+/// Tracks changes in the cluster's topology, node status and keyspaces.
 extension ClusterSession {
-    /// Connects to the first node that answers and reads the cluster from it.
+    /// Connects to the first node that responds and reads the cluster topology from it.
     ///
-    /// - Throws: `NoNodeAvailable` when none answers.
+    /// - Throws: `NoNodeAvailable` if none responds.
     func openControl(_ addresses: [SocketAddress]) async throws -> ControlConnection {
         var failures: [NoNodeAvailable.Attempt] = []
         for address in addresses {
@@ -52,7 +52,7 @@ extension ClusterSession {
                 kept[address] =
                     state.pools.removeValue(forKey: address) ?? NodePool(address: address, options: options, host: host)
             }
-            // In an order that does not depend on hashing.
+            // Sort, so that the order does not depend on hashing.
             let left: [NodePool] = state.pools.values.sorted { $0.address.description < $1.address.description }
             state.pools = kept
             return left
@@ -65,7 +65,7 @@ extension ClusterSession {
         return topology.nodes.compactMap { pools[$0.address] }
     }
 
-    /// Connects to all nodes at once; those that do not answer are tried again in the background.
+    /// Connects to all nodes concurrently. Unreachable nodes are retried in the background.
     func connectPools() async {
         let pools: [NodePool] = sortedPools
         await withTaskGroup(of: Void.self) { group in
@@ -77,12 +77,12 @@ extension ClusterSession {
         }
     }
 
-    /// Starts to follow the cluster, over one control connection after the other.
+    /// Starts tracking the cluster, replacing the control connection whenever it is lost.
     func follow(_ first: ControlConnection) {
         let host: Host = self.host
         let reconnection: ReconnectionSchedule = options.reconnection
         let canChangeLogin: Bool = options.connection.credentialSource != nil
-        // The session is held only while it works, so that one that is forgotten ends.
+        // Retain the session only during each step, so that an unreferenced session is deinitialized.
         let work: any BackgroundWork = host.background.run("cluster", on: host.loops[0]) { [weak self] in
             var control: ControlConnection? = first
             var schedule: ReconnectionSchedule = reconnection
@@ -110,9 +110,9 @@ extension ClusterSession {
         if isClosed { work.cancel() }
     }
 
-    /// A control connection to any node that is known, first to those that are up.
+    /// Opens a control connection to any known node, trying live nodes first.
     ///
-    /// - Throws: `NoNodeAvailable` when none answers.
+    /// - Throws: `NoNodeAvailable` if none responds.
     private func reopenControl() async throws -> ControlConnection {
         let pools: [NodePool] = sortedPools
         let known: [SocketAddress] = pools.filter(\.isUp).map(\.address) + pools.filter { !$0.isUp }.map(\.address)
@@ -126,7 +126,7 @@ extension ClusterSession {
         guard case .event(let event) = signal else { return }
         switch event {
         case .topology:
-            // A cluster that cannot be read now is read again with the next control connection.
+            // If the topology cannot be read now, the next control connection reads it again.
             guard (try? await readCluster(control)) != nil else { return control.connection.close() }
             for pool in sortedPools where !pool.isUp { pool.repair() }
         case .status(.up, let endpoint):
@@ -134,7 +134,7 @@ extension ClusterSession {
             let pool: NodePool? = state.withLock { $0.pools[address] }
             if pool == nil { _ = try? await readCluster(control) }
             if let pool = pool ?? state.withLock({ $0.pools[address] }), !pool.isUp { pool.repair() }
-        // Nodes are down for us when our connections to them have ended, whatever others see.
+        // A node counts as down only when this session's connections to it are closed, whatever other nodes report.
         case .status(.down, _): break
         case .schema(let change):
             guard case .keyspace = change.target, let replication = try? await control.replication() else { break }
@@ -143,7 +143,7 @@ extension ClusterSession {
         options.onEvent?(event)
     }
 
-    /// Waits until all nodes that are not known to be down have the schema that was changed, or the time is over.
+    /// Waits until all nodes not known to be down agree on the schema, or until the timeout.
     ///
     /// - Returns: a warning if agreement was not confirmed.
     func awaitSchemaAgreement() async -> String? {

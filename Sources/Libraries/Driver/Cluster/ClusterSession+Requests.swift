@@ -3,7 +3,7 @@ import DataModel
 import Environment
 import Synchronization
 
-/// The nodes that one request may still go to, best first, shared by the attempts that run at the same time.
+/// The remaining nodes of a request's query plan, best first, shared by its concurrent attempts.
 final class NodeQueue: Sendable {
     private let rest: Mutex<ArraySlice<NodePool>>
 
@@ -16,7 +16,7 @@ final class NodeQueue: Sendable {
     var isEmpty: Bool { rest.withLock(\.isEmpty) }
 }
 
-/// Sending a request to one node after the other, or to several at once.
+/// Sends requests, with retries and speculative execution.
 extension ClusterSession {
     package func send(_ request: SessionRequest) async throws -> QueryResult {
         var request: SessionRequest = stamped(request)
@@ -41,7 +41,7 @@ extension ClusterSession {
         return result
     }
 
-    /// Gives a write the time of this clock, later than that of all writes before it.
+    /// Gives a write a client-side timestamp that is greater than those of all earlier writes.
     private func stamped(_ request: SessionRequest) -> SessionRequest {
         guard options.stampsWrites, request.options.timestamp == nil, !request.content.isSelect else { return request }
         var request: SessionRequest = request
@@ -50,7 +50,7 @@ extension ClusterSession {
         return request
     }
 
-    /// Carries a request out on one node after the other until it is done or must not be sent again.
+    /// Tries a request on successive nodes until it succeeds or must not be retried.
     func attempt<Value: Sendable>(
         on nodes: NodeQueue, isIdempotent: Bool, _ request: (CQLConnection) async throws -> Value
     ) async throws -> Value {
@@ -77,7 +77,7 @@ extension ClusterSession {
                 }
             }
         }
-        // A node that says why is worth more than a list of those that could not be asked.
+        // If the only attempt got an error from the server, that is more useful than a list of attempts.
         if failures.count == 1, let only = failures.first, only.error is CQLError { throw only.error }
         throw NoNodeAvailable(attempts: failures)
     }
@@ -85,13 +85,13 @@ extension ClusterSession {
     private enum RaceEvent {
         case answered(QueryResult)
         case failed(any Error)
-        /// Those that were asked are slow.
+        /// The speculation delay passed without a response.
         case late
     }
 
-    /// Asks one more node each time that those before it are slow; the first answer counts.
+    /// Starts an attempt on another node after each speculation delay. The first response wins.
     ///
-    /// - Throws: what the first attempt threw, once all have failed.
+    /// - Throws: the first error, once all attempts have failed.
     private func race(
         _ request: SessionRequest, on nodes: NodeQueue, _ speculation: SpeculativeExecution
     ) async throws -> QueryResult {

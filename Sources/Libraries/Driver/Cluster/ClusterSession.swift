@@ -4,11 +4,11 @@ public import Environment
 import Primitives
 import Synchronization
 
-/// Connections to all nodes of a cluster that are of use, each request sent to a node that holds its data.
+/// A token-aware session with connections to all usable nodes of a cluster.
 ///
-/// It learns the nodes from the first that answers, follows their changes, makes lost connections anew, and sends
-/// a request again where that helps and does no harm. Any number of tasks may use it at once. For a single node
-/// `CQLSession` is less work.
+/// It discovers the nodes from the first contact point that responds, tracks topology changes, reconnects, and retries
+/// requests where that is safe and useful. Any number of tasks may use it concurrently. For a single node, `CQLSession`
+/// is simpler.
 public final class ClusterSession: Sendable, RequestCarrier {
     struct State {
         var topology = ClusterTopology(nodes: [])
@@ -36,11 +36,11 @@ public final class ClusterSession: Sendable, RequestCarrier {
         self.state = Mutex(state)
     }
 
-    /// Connects to the first of `contactPoints` that answers, and to the nodes that it knows.
+    /// Connects to the first of `contactPoints` that responds, and to the nodes that it knows.
     ///
-    /// - Parameter host: the world outside of the process.
-    /// - Throws: `NoNodeAvailable` when none answers; the server's error when the keyspace of the options is refused;
-    ///   `NetworkError.insecure` when connections cannot be encrypted as the options say.
+    /// - Parameter host: provides the network, clocks and event loops.
+    /// - Throws: `NoNodeAvailable` if none responds; the server's error if it rejects the keyspace in the options;
+    ///   `NetworkError.insecure` if the TLS settings cannot be used.
     public static func connect(
         to contactPoints: [SocketAddress], options: ClusterOptions = ClusterOptions(), host: Host
     ) async throws -> ClusterSession {
@@ -60,7 +60,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return session
     }
 
-    /// - Throws: `ClientError.invalidValue` when there is no node in the data center that was asked for.
+    /// - Throws: `ClientError.invalidValue` if the requested datacenter has no nodes.
     private func checkDataCenter() throws {
         let (topology, local) = state.withLock { ($0.topology, $0.localDataCenter) }
         guard !topology.nodes.contains(where: { $0.dataCenter == local }) else { return }
@@ -70,13 +70,13 @@ public final class ClusterSession: Sendable, RequestCarrier {
                 + present.map { "'\($0)'" }.joined(separator: ", "))
     }
 
-    /// What is known of the cluster.
+    /// The current view of the cluster.
     public var topology: ClusterTopology { state.withLock { $0.topology } }
-    /// The data center whose nodes are asked first.
+    /// The datacenter whose nodes are tried first.
     public var localDataCenter: String { state.withLock { $0.localDataCenter } }
     /// The keyspace of unqualified names.
     public var keyspace: String? { state.withLock { $0.keyspace } }
-    /// The nodes to which there is a connection.
+    /// The nodes that have an open connection.
     public var connectedAddresses: [SocketAddress] {
         let (topology, pools) = state.withLock { ($0.topology, $0.pools) }
         return topology.nodes.map(\.address).filter { pools[$0]?.isUp ?? false }
@@ -85,17 +85,16 @@ public final class ClusterSession: Sendable, RequestCarrier {
     var requestTimeout: Duration { options.connection.requestTimeout }
     var isClosed: Bool { state.withLock { $0.isClosed } }
 
-    /// The connections that are up.
     var openConnections: [CQLConnection] {
         let (topology, pools) = state.withLock { ($0.topology, $0.pools) }
         return topology.nodes.flatMap { pools[$0.address]?.openConnections ?? [] }
     }
 
-    /// Sends a statement's text, with values for its bind markers.
+    /// Executes an unprepared statement, with values for its bind markers.
     ///
     /// - Parameters:
-    ///   - isIdempotent: whether it may be executed twice; if so it is sent again when an answer is lost.
-    ///   - token: where the data is, so that a replica is asked.
+    ///   - isIdempotent: whether it is safe to execute twice. If so, it is retried when a response is lost.
+    ///   - token: the token of the partition, for routing to a replica.
     /// - Throws: the server's `CQLError`, a `ClientError`, or `NoNodeAvailable`.
     public func query(
         _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
@@ -106,13 +105,13 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return try await send(request)
     }
 
-    /// Prepares a statement on one node; the others learn it when they are first asked to execute it.
+    /// Prepares a statement on one node. It is prepared on other nodes when it is first executed there.
     public func prepare(_ text: String) async throws -> PreparedStatement {
         let nodes = NodeQueue(try plan(token: nil, keyspace: keyspace))
         return try await attempt(on: nodes, isIdempotent: true) { connection in try await connection.prepare(text) }
     }
 
-    /// Executes a prepared statement on a replica of the row that its values name.
+    /// Executes a prepared statement on a replica of the partition that its values select.
     public func execute(
         _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
         isIdempotent: Bool = false, isTraced: Bool = false
@@ -122,7 +121,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return try await send(request)
     }
 
-    /// Sends a batch; `token` says where its data is.
+    /// Executes a batch, routed by `token`.
     public func batch(
         _ statements: [BatchStatement], type: BatchType = .logged, options: QueryOptions = QueryOptions(),
         isIdempotent: Bool = false, token: Token? = nil, isTraced: Bool = false
@@ -132,7 +131,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return try await send(request)
     }
 
-    /// Ends all connections, as does forgetting the session.
+    /// Closes all connections. Releasing the session does the same.
     public func close() {
         let (pools, control, work) = state.withLock { state in
             state.isClosed = true
@@ -153,7 +152,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
 
     // MARK: Routing
 
-    /// The token of the partition that the values of a statement name; nil when they do not.
+    /// Returns the token of the partition that the bound values select, or nil if they do not determine one.
     static func token(of statement: PreparedStatement, _ values: [(any CQLEncodable)?]) -> Token? {
         let (indexes, columns) = (statement.markers.partitionKeyIndexes, statement.markers.columns)
         var parts: [[UInt8]] = []
@@ -173,7 +172,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return Token(ofKey: key.span.bytes)
     }
 
-    /// The nodes to try, best first. When there is a connection to none of them, they are all there, to say why.
+    /// Returns the nodes to try, best first. If none is connected, it returns all, so that their errors are reported.
     func plan(token: Token?, keyspace: String?) throws -> [NodePool] {
         let (topology, pools, local, turn, isClosed) = state.withLock { state in
             state.turn = (state.turn + 1) & Int(Int32.max)

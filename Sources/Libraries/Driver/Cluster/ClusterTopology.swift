@@ -2,20 +2,20 @@ public import DataModel
 public import Environment
 public import Primitives
 
-/// A node as the system tables of another one describe it.
+/// A node, as described by the system tables.
 public struct ClusterNode: Hashable, Sendable {
-    /// Where it answers clients.
+    /// The node's native protocol address.
     public var address: SocketAddress
-    /// What the node is called in the cluster, whatever its address.
+    /// The node's identity in the cluster, independent of its address.
     public var hostID: UUID?
-    /// The name of its data center.
+    /// The name of its datacenter.
     public var dataCenter: String
     /// The name of its rack.
     public var rack: String
-    /// Where its ranges of the ring end, ascending.
+    /// The node's tokens in ascending order. Each is the end of one of its ranges.
     public var tokens: [Token]
 
-    /// Describes a node.
+    /// Creates a node description.
     public init(
         address: SocketAddress, hostID: UUID? = nil, dataCenter: String = "", rack: String = "", tokens: [Token] = []
     ) {
@@ -30,14 +30,14 @@ public struct ClusterNode: Hashable, Sendable {
 /// How a keyspace is replicated.
 public enum Replication: Hashable, Sendable {
     case simple(factor: Int)
-    /// Copies in each data center.
+    /// The replication factor of each datacenter.
     case network([String: Int])
-    /// Every node has its own, or nobody knows: any node is as good as another.
+    /// A local or unknown strategy, for which no node is preferred.
     case none
 
     /// - Parameter options: the column `replication` of `system_schema.keyspaces`.
     public init(_ options: [String: String]) {
-        // Classes come with and without their package; transient copies (`3/1`) are not asked.
+        // Class names may be unqualified. For transient replication (`3/1`), only the total replica count is used.
         let name: Substring? = options["class"]?.split(separator: ".").last
         func factor(_ text: String) -> Int? { text.split(separator: "/").first.flatMap { Int($0) } }
         switch name {
@@ -51,21 +51,21 @@ public enum Replication: Hashable, Sendable {
     }
 }
 
-/// The nodes of a cluster, the ring of their tokens, and how keyspaces are replicated over it.
+/// The nodes of a cluster, their token ring, and the replication of each keyspace.
 ///
-/// A pure value: whoever has a connection fills it.
+/// A pure value. The caller reads its contents over a connection.
 public struct ClusterTopology: Sendable {
-    /// In ascending order of their addresses, so that every client sees the same order.
+    /// Sorted by address, so that every client sees the same order.
     public let nodes: [ClusterNode]
-    /// By the names of keyspaces.
+    /// The replication of each keyspace, by name.
     public let replication: [String: Replication]
-    /// Ascending; each token with the index of the node that has it.
+    /// All tokens in ascending order, each with the index of its node.
     private let ring: [(token: Token, node: Int)]
-    /// How many racks each data center has.
+    /// The number of racks in each datacenter.
     private let rackCounts: [String: Int]
     private let nodeCounts: [String: Int]
 
-    /// Makes the ring of the tokens that the nodes have.
+    /// Builds the ring from the nodes' tokens.
     public init(nodes: [ClusterNode], replication: [String: Replication] = [:]) {
         let sorted: [ClusterNode] = nodes.sorted { left, right in
             left.address.host == right.address.host
@@ -87,12 +87,12 @@ public struct ClusterTopology: Sendable {
         self.nodeCounts = counts
     }
 
-    /// The same nodes with other keyspaces.
+    /// Returns a topology with the same nodes and different keyspaces.
     public func with(replication: [String: Replication]) -> ClusterTopology {
         ClusterTopology(nodes: nodes, replication: replication)
     }
 
-    /// The indices of the nodes that hold a token of a keyspace, in the order of the ring; empty when that is not known.
+    /// Returns the node indices of a token's replicas in a keyspace, in ring order. Empty if they are unknown.
     public func replicas(of token: Token, keyspace: String) -> [Int] {
         guard !ring.isEmpty, let rule = replication[keyspace] else { return [] }
         switch rule {
@@ -102,7 +102,7 @@ public struct ClusterTopology: Sendable {
         }
     }
 
-    /// The place of the first token that is not less: the one whose node owns `token`.
+    /// Returns the ring index of the first token that is not less than `token`. Its node owns `token`.
     private func start(of token: Token) -> Int {
         var (low, high): (Int, Int) = (0, ring.count)
         while low < high {
@@ -121,7 +121,7 @@ public struct ClusterTopology: Sendable {
         return chosen
     }
 
-    /// Walks the ring and takes nodes of each data center, of racks that have none first.
+    /// Walks the ring and picks nodes in each datacenter, preferring racks that have no replica yet.
     private func networkReplicas(from start: Int, _ factors: [String: Int]) -> [Int] {
         var chosen: [Int] = []
         var counts: [String: Int] = [:]
@@ -142,7 +142,7 @@ public struct ClusterTopology: Sendable {
             racks[center, default: []].insert(node.rack)
             chosen.append(index)
             counts[center, default: 0] += 1
-            // Once every rack has one, those that were passed over come first.
+            // Once every rack has a replica, the skipped nodes come next.
             while racks[center]?.count == rackCounts[center], counts[center, default: 0] < wanted,
                 let waiting = skipped[center], !waiting.isEmpty
             {

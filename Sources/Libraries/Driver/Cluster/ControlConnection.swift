@@ -3,15 +3,15 @@ import DataModel
 package import Environment
 import Primitives
 
-/// The connection over which a session learns of the nodes, the keyspaces, and of changes of both.
+/// The connection over which a session discovers nodes and keyspaces and receives events about them.
 struct ControlConnection: Sendable {
-    /// What has happened that the session must react to.
+    /// An event that the session must handle.
     enum Signal: Sendable {
         case event(Event)
         case closed
     }
 
-    /// At most this many events wait to be looked at; more are as good as one.
+    /// The maximum number of buffered events. Older ones are dropped, because one refresh covers them all.
     private static let signalLimit: Int = 256
 
     let connection: CQLConnection
@@ -42,19 +42,19 @@ struct ControlConnection: Sendable {
         self.port = port
     }
 
-    /// For questions only, over a connection that is there already.
+    /// Wraps an existing connection for queries only, without events.
     init(asking connection: CQLConnection) {
         self.init(connection: connection, signals: AsyncStream { $0.finish() }, port: connection.address.port)
     }
 
-    /// Reads the node itself and its peers.
+    /// Reads the connected node and its peers.
     func nodes() async throws -> [ClusterNode] {
         var nodes: [ClusterNode] = []
         for row in try await connection.query("SELECT * FROM system.local WHERE key = 'local'").rows {
             nodes.append(ControlConnection.node(row, at: connection.address))
         }
         for row in try await peers() {
-            // A node that does not know its own place yet is no node to ask.
+            // Skip peers that have no usable address yet.
             guard let address = ControlConnection.address(row, port: port), address != connection.address else {
                 continue
             }
@@ -63,7 +63,7 @@ struct ControlConnection: Sendable {
         return nodes
     }
 
-    /// Before version 4 of Cassandra there is only the older table.
+    /// Falls back to `system.peers`, because Cassandra before 4.0 has no `system.peers_v2`.
     private func peers() async throws -> ResultRows {
         do {
             return try await connection.query("SELECT * FROM system.peers_v2").rows
@@ -82,7 +82,7 @@ struct ControlConnection: Sendable {
         return found
     }
 
-    /// Whether this node and the peers that are awaited have the same schema.
+    /// Whether this node and the awaited peers have the same schema version.
     func hasSchemaAgreement(isAwaited: (SocketAddress) -> Bool) async throws -> Bool {
         var versions: Set<UUID> = []
         let local = try await connection.query("SELECT schema_version FROM system.local WHERE key = 'local'").rows
@@ -114,16 +114,16 @@ struct ControlConnection: Sendable {
         return nil
     }
 
-    /// Servers differ in which columns their tables have.
+    /// Reads a column that may be missing, because system tables differ between servers.
     private static func optional<Value: CQLDecodable>(_ row: Row, _ name: String, _ type: Value.Type) -> Value? {
         (try? row[name, as: type]) ?? nil
     }
 }
 
 extension CQLConnection {
-    /// Waits until this node and its peers have the same schema, the limit has passed, or the node cannot be asked.
+    /// Waits until this node and its peers agree on the schema, the timeout expires, or the query fails.
     ///
-    /// - Parameter isAwaited: false for a peer that does not count. One that is down keeps its old version.
+    /// - Parameter isAwaited: returns false for a peer to ignore. A peer that is down keeps its old schema version.
     /// - Returns: a warning if agreement was not confirmed.
     package func awaitSchemaAgreement(
         within limit: Duration = ClusterOptions().schemaAgreementLimit, _ time: any TimeSource,
@@ -145,7 +145,7 @@ extension CQLConnection {
 }
 
 extension ClusterTopology {
-    /// Reads the cluster from one of its nodes.
+    /// Reads the cluster topology from one of its nodes.
     public static func read(over connection: CQLConnection) async throws -> ClusterTopology {
         let control = ControlConnection(asking: connection)
         return ClusterTopology(nodes: try await control.nodes(), replication: try await control.replication())

@@ -2,7 +2,7 @@ import CQL
 import Environment
 import Synchronization
 
-/// The connections to one node. Those that have ended are made anew, with growing pauses while that fails.
+/// The connections to one node. Lost connections are reopened with exponential backoff.
 final class NodePool: Sendable {
     private struct State {
         var connections: [CQLConnection?]
@@ -10,7 +10,7 @@ final class NodePool: Sendable {
         var isClosed = false
         var repair: (any BackgroundWork)?
         var repairNumber = 0
-        /// Why the last attempt to connect has failed.
+        /// The error of the last connection attempt.
         var lastFailure: (any Error)?
     }
 
@@ -18,7 +18,7 @@ final class NodePool: Sendable {
     private let options: ClusterOptions
     private let host: Host
     private let state: Mutex<State>
-    /// Spreads the nodes over the loops.
+    /// An offset that distributes nodes over the loops.
     private var place: Int { Int(address.host.last ?? 0) }
 
     init(address: SocketAddress, options: ClusterOptions, host: Host) {
@@ -36,7 +36,7 @@ final class NodePool: Sendable {
         state.withLock { state in state.connections.compactMap { $0 }.filter(\.isOpen) }
     }
 
-    /// The next connection in turn that is open; nil when there is none.
+    /// Returns the next open connection, round-robin, or nil if there is none.
     func connection() -> CQLConnection? {
         state.withLock { state in
             for _ in state.connections.indices {
@@ -47,20 +47,20 @@ final class NodePool: Sendable {
         }
     }
 
-    /// Why there is no connection.
+    /// The error that explains why there is no connection.
     var failure: any Error { state.withLock(\.lastFailure) ?? ClientError.connectionClosed(nil) }
 
-    /// Connects once; true when there is a connection then. What fails is left to `repair`.
+    /// Makes one attempt to connect, and returns whether a connection is open. `repair` retries failures.
     func connect() async -> Bool {
         await connectMissing()
     }
 
-    /// Why the last attempt has failed, where the next one says the same about who we are.
+    /// The last error, unless a credential source could supply different credentials to the next attempt.
     private var lastingFailure: (any Error)? {
         options.connection.credentialSource == nil ? state.withLock(\.lastFailure) : nil
     }
 
-    /// Makes the connections that are missing, at once and then again and again until all are there.
+    /// Opens the missing connections immediately, and keeps retrying until all are open.
     func repair() {
         let number: Int? = state.withLock { state in
             if state.isClosed { return nil }
@@ -70,11 +70,11 @@ final class NodePool: Sendable {
         guard let number else { return }
         let host: Host = self.host
         let reconnection: ReconnectionSchedule = options.reconnection
-        // The pool is held only while it connects, so that a session that is forgotten ends.
+        // Retain the pool only while connecting, so that an unreferenced session is deinitialized.
         let work: any BackgroundWork = host.background.run("reconnection", on: host.loops[0]) { [weak self] in
             var schedule: ReconnectionSchedule = reconnection
             while await self?.needsAnotherAttempt(number) ?? false {
-                // A pause that is cancelled ends the work: somebody else has begun anew.
+                // Cancellation during the delay ends this task, because a newer one has replaced it.
                 let pause: Duration = schedule.pause(after: self?.lastingFailure, random: host.entropy.next())
                 self?.tellFailure(pause)
                 guard (try? await host.time.sleep(for: pause)) != nil else { return }
@@ -88,7 +88,7 @@ final class NodePool: Sendable {
         obsolete?.cancel()
     }
 
-    /// Connects what is missing; true when that has to be tried again.
+    /// Opens the missing connections. Returns true if another attempt is needed.
     private func needsAnotherAttempt(_ number: Int) async -> Bool {
         func isWanted() -> Bool {
             !Task.isCancelled && state.withLock { !$0.isClosed && $0.repairNumber == number }
@@ -140,7 +140,7 @@ final class NodePool: Sendable {
                 state.withLock { $0.lastFailure = error }
                 break
             }
-            // Another task may have been faster, or the session may have been closed meanwhile.
+            // Another task may have connected first, or the session may have been closed meanwhile.
             let isKept: Bool = state.withLock { state in
                 if state.isClosed || state.connections[index]?.isOpen == true { return false }
                 state.connections[index] = made

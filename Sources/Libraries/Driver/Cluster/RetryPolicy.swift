@@ -1,24 +1,24 @@
 import CQL
 
-/// What to do about a request that failed, as the drivers of Cassandra do by default.
+/// Decides whether to retry a failed request, like the default policy of Cassandra's drivers.
 ///
-/// A request is sent again only where that can help and cannot do harm: once to the same node after a read that enough
-/// replicas answered without the data, or after a batch whose log was not written in time; to the next node when this
-/// one could not even begin. Writes that may have happened are repeated only if they are idempotent.
+/// It retries only where that is safe and useful. It retries once on the same node after a read timeout with enough
+/// responses but no data, or after a batchlog write timeout. It tries the next node if this one could not start the
+/// request. Writes that may have been applied are retried only if they are idempotent.
 public struct RetryPolicy: Sendable, Equatable {
-    /// What becomes of a request that has failed.
+    /// What to do with a failed request.
     public enum Decision: Equatable, Sendable {
-        /// Send it again to the same node, to the next one, or give the error to whoever asked.
+        /// Retry on the same node, retry on the next node, or return the error to the caller.
         case sameNode, nextNode, fail
     }
 
-    /// How often one request may be sent again because of what servers answer.
+    /// The maximum number of retries of one request after server errors.
     public var limit = 1
 
-    /// Sends a request again once at most.
+    /// Creates a policy that retries at most once.
     public init() {}
 
-    /// - Parameter retryCount: how often the request has been sent again.
+    /// - Parameter retryCount: the number of retries so far.
     public func decision(for error: any Error, isIdempotent: Bool, retryCount: Int) -> Decision {
         switch error {
         case let error as CQLError: decision(for: error, isIdempotent: isIdempotent, retryCount: retryCount)
@@ -34,7 +34,7 @@ public struct RetryPolicy: Sendable, Equatable {
         case .writeTimeout(_, _, _, _, let type, _):
             return retryCount < limit && isIdempotent && type == .batchLog ? .sameNode : .fail
         case .unavailable: return retryCount < limit ? .nextNode : .fail
-        // The node has not begun: another may be able to.
+        // The node has not started the request, so another node can try it.
         case .isBootstrapping: return .nextNode
         case .overloaded, .serverError, .truncateError: return isIdempotent ? .nextNode : .fail
         default: return .fail
@@ -44,26 +44,26 @@ public struct RetryPolicy: Sendable, Equatable {
     private func decision(for error: ClientError, isIdempotent: Bool) -> Decision {
         switch error {
         case .unreachable, .noHosts, .tooManyRequests: .nextNode
-        // The answer is lost, and with it whether there was one.
+        // The response is lost, so it is unknown whether the request was executed.
         case .connectionClosed, .malformedResponse: isIdempotent ? .nextNode : .fail
         default: .fail
         }
     }
 }
 
-/// How long to wait before each attempt to reach a node again: twice as long each time, up to a limit.
+/// The delay between reconnection attempts: exponential backoff up to a limit.
 public struct ReconnectionSchedule: Sendable, Equatable {
-    /// The pause after the first attempt.
+    /// The delay after the first attempt.
     public var first: Duration = .seconds(1)
-    /// The longest pause.
+    /// The maximum delay.
     public var limit: Duration = .seconds(60)
     private var next: Duration?
 
-    /// From one second to a minute.
+    /// Creates a schedule from one second to one minute.
     public init() {}
 
-    /// The pause after an attempt that has failed. A password that is wrong stays wrong, and a server has much work with
-    /// each: then it is the longest at once.
+    /// Returns the delay after a failed attempt. Wrong credentials get the maximum delay immediately, because retrying
+    /// will not help and each login is expensive for the server.
     mutating func pause(after failure: (any Error)?, random: UInt64) -> Duration {
         if failure.map(ReconnectionSchedule.isWrongLogin) == true { next = limit }
         return pause(random: random)
@@ -71,7 +71,7 @@ public struct ReconnectionSchedule: Sendable, Equatable {
 
     static func isWrongLogin(_ error: any Error) -> Bool {
         switch error {
-        // Servers that cannot look up who somebody is refuse with the same code, and other words.
+        // A server that cannot look up the role uses the same error code with a different message.
         case CQLError.badCredentials(let message): message.contains("incorrect")
         case ClientError.authenticationRequired: true
         case let error as NoNodeAvailable: error.attempts.contains { isWrongLogin($0.error) }
@@ -79,7 +79,7 @@ public struct ReconnectionSchedule: Sendable, Equatable {
         }
     }
 
-    /// - Parameter random: bits that spread the attempts of many clients: 85 to 115 parts of 100.
+    /// - Parameter random: the source of jitter, which scales the delay to 85–115% to spread out clients.
     mutating func pause(random: UInt64) -> Duration {
         let chosen: Duration = min(next ?? first, limit)
         next = min(chosen * 2, limit)

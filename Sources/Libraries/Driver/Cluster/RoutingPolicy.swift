@@ -1,32 +1,32 @@
 import DataModel
 
-/// Which nodes a request may go to, and in which order they are tried.
+/// Decides which nodes a request may be sent to, and in what order.
 ///
-/// Replicas of the local data center come first, then its other nodes, then a few nodes of other data centers. Within
-/// each of these groups requests take turns.
+/// Replicas in the local datacenter come first, then its other nodes, then a few nodes of remote datacenters. Requests
+/// are distributed round-robin within each group.
 public struct RoutingPolicy: Sendable, Equatable {
-    /// Nil for the data center of the node that was connected to first.
+    /// Nil means the datacenter of the first node that the session connects to.
     public var localDataCenter: String?
-    /// How many nodes of each other data center may be tried when all of the local one have failed.
+    /// The number of nodes in each remote datacenter to try after all local nodes have failed.
     public var remoteNodesPerDataCenter = 0
 
-    /// Asks the nodes of one data center.
+    /// Creates a policy that uses only the nodes of one datacenter.
     public init(localDataCenter: String? = nil) {
         self.localDataCenter = localDataCenter
     }
 
-    /// Whether connections to a node are kept at all.
+    /// Whether the session keeps connections to a node.
     func usesNode(_ node: ClusterNode, in topology: ClusterTopology, local: String) -> Bool {
         if node.dataCenter == local { return true }
         let others: [ClusterNode] = topology.nodes.filter { $0.dataCenter == node.dataCenter }
         return others.prefix(remoteNodesPerDataCenter).contains(node)
     }
 
-    /// The indices of the nodes to try, best first.
+    /// Returns the indices of the nodes to try, best first.
     ///
     /// - Parameters:
-    ///   - turn: grows by one with each request.
-    ///   - isUp: whether there is a connection to a node; those without come last in their group.
+    ///   - turn: a round-robin counter, incremented for each request.
+    ///   - isUp: whether a node has an open connection. Nodes without one are omitted.
     func plan(
         _ topology: ClusterTopology, local: String, token: Token?, keyspace: String?, turn: Int,
         isUp: (Int) -> Bool

@@ -3,7 +3,7 @@ public import Environment
 import Primitives
 import Synchronization
 
-/// A connection to one server, for `async` code. Any number of tasks may use it at once; their requests share it.
+/// An `async` connection to one server. Any number of tasks may use it concurrently.
 public final class CQLConnection: Sendable {
     private struct State {
         var isOpen = true
@@ -14,9 +14,9 @@ public final class CQLConnection: Sendable {
         let state = Mutex(State())
     }
 
-    /// Where it is connected to.
+    /// The server's address.
     public let address: SocketAddress
-    /// The version that was agreed on.
+    /// The negotiated protocol version.
     public let version: ProtocolVersion
     private let pipeline: PipelinedConnection
     private let table: RequestTable
@@ -32,9 +32,9 @@ public final class CQLConnection: Sendable {
         self.requestTimeout = options.requestTimeout
     }
 
-    /// Connects, agrees on a version, authenticates, and registers for the events that the options name.
+    /// Connects, negotiates a version, authenticates, and registers for the events in the options.
     ///
-    /// - Throws: `ClientError`, or the `CQLError` with which the server refuses us.
+    /// - Throws: a `ClientError`, or the `CQLError` with which the server rejects the connection.
     public static func connect(
         to address: SocketAddress, on loop: any Loop, network: any Network,
         options: ConnectionOptions = ConnectionOptions()
@@ -62,19 +62,19 @@ public final class CQLConnection: Sendable {
         return connection
     }
 
-    /// Carries the table from the loop on which it is made.
+    /// Passes the request table out of the loop on which it is created.
     private final class TableHolder: Sendable {
         let made = Mutex<RequestTable?>(nil)
     }
 
     /// Whether requests can still be sent.
     public var isOpen: Bool { status.state.withLock { $0.isOpen } }
-    /// The keyspace of unqualified names, as far as it was set through here.
+    /// The keyspace of unqualified names, as last set by a USE on this connection.
     public var keyspace: String? { status.state.withLock { $0.keyspace } }
 
-    /// Sends a statement's text, with values for its bind markers.
+    /// Executes an unprepared statement, with values for its bind markers.
     ///
-    /// - Parameter isTraced: whether the server is to record what it does; the result then has a `tracingID`.
+    /// - Parameter isTraced: whether the server traces the request. The result then has a `tracingID`.
     /// - Throws: the server's `CQLError`, or a `ClientError`.
     public func query(
         _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
@@ -99,7 +99,7 @@ public final class CQLConnection: Sendable {
             resultMetadataID: prepared.resultMetadataID, columns: prepared.result.columns)
     }
 
-    /// Executes a prepared statement. A server that has forgotten it is taught again.
+    /// Executes a prepared statement, preparing it again if the server does not have it.
     public func execute(
         _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [],
         options: QueryOptions = QueryOptions(), isTraced: Bool = false
@@ -109,7 +109,7 @@ public final class CQLConnection: Sendable {
         return try await send(request)
     }
 
-    /// Sends a batch.
+    /// Executes a batch.
     public func batch(
         _ statements: [BatchStatement], type: BatchType = .logged, options: QueryOptions = QueryOptions(),
         isTraced: Bool = false
@@ -138,7 +138,7 @@ public final class CQLConnection: Sendable {
         }
     }
 
-    /// Sends a batch. A server that does not know its statements is taught one after the other.
+    /// Executes a batch, preparing its statements again one by one as the server reports them unprepared.
     private func batch(
         _ statements: [BatchStatement], _ type: BatchType, _ request: SessionRequest
     ) async throws -> QueryResult {
@@ -160,10 +160,10 @@ public final class CQLConnection: Sendable {
         }
     }
 
-    /// Prepares a statement that the server does not know, in its original keyspace.
+    /// Prepares a statement again in its original keyspace.
     ///
-    /// - Throws: `ClientError.invalidValue` when it gets another ID, and so may refer to another table. Before protocol
-    ///   v5 PREPARE has no keyspace, so this happens after a USE.
+    /// - Throws: `ClientError.invalidValue` if it gets a different ID, and so may refer to another table. Before
+    ///   protocol v5, PREPARE has no keyspace, so this happens after a USE.
     private func prepareAgain(_ statement: PreparedStatement) async throws {
         let again: PreparedStatement = try await prepare(statement.text, keyspace: statement.keyspace)
         guard again.statementID == statement.statementID else {
@@ -174,7 +174,7 @@ public final class CQLConnection: Sendable {
         statement.learn(from: again)
     }
 
-    /// What the server says that it supports.
+    /// Returns the options in the server's SUPPORTED response.
     public func supportedOptions() async throws -> [String: [String]] {
         let reply = try await response(.options) { _, _ in }
         guard case .supported(let options) = reply.response else {
@@ -187,7 +187,7 @@ public final class CQLConnection: Sendable {
         close()
     }
 
-    /// Ends the connection, as does forgetting it.
+    /// Closes the connection. Releasing it does the same.
     public func close() {
         let pipeline: PipelinedConnection = self.pipeline
         pipeline.loop.execute { pipeline.close() }
@@ -199,7 +199,7 @@ public final class CQLConnection: Sendable {
         let bound: [BoundValue] = try bind(values, to: statement.markers.columns)
         let (resultMetadataID, columns) = statement.result
         var options: QueryOptions = request.options
-        // Before v5 a server cannot tell that the columns have changed, if another client has prepared the statement again.
+        // Before v5, a server cannot report changed columns if another client has prepared the statement again.
         options.skipsMetadata = !columns.isEmpty && version.hasResultMetadataID
         let (sent, identifier): (QueryOptions, [UInt8]) = (options, statement.statementID)
         return try await result(of: request, .execute, knownColumns: columns, statement) { writer, version in
@@ -209,7 +209,7 @@ public final class CQLConnection: Sendable {
         }
     }
 
-    /// Sends a statement or a batch, with what travels in front of its body, and reads its result.
+    /// Sends a statement or batch with its tracing flag and custom payload, and decodes the result.
     private func result(
         of request: SessionRequest, _ opcode: Opcode, knownColumns: [ColumnSpecification] = [],
         _ statement: PreparedStatement? = nil,
@@ -229,7 +229,7 @@ public final class CQLConnection: Sendable {
         return try QueryResult(reply, from: address, knownColumns: knownColumns)
     }
 
-    /// Sends a request and decodes its answer.
+    /// Sends a request and decodes its response.
     ///
     /// - Throws: the server's `CQLError`, a `ClientError`, or `CancellationError`.
     private func response(
@@ -270,7 +270,7 @@ public final class CQLConnection: Sendable {
     }
 }
 
-/// An answer and the body that its offsets count in.
+/// A decoded response and the body that its offsets refer to.
 struct DecodedReply: Sendable {
     let body: [UInt8]
     let prefix: ResponsePrefix

@@ -1,36 +1,36 @@
 public import Environment
 
-/// What goes wrong on the client's side of a connection; what a server answers is a `CQLError`.
+/// A client-side error. Errors returned by a server are `CQLError`s.
 public enum ClientError: Error, Equatable, Sendable {
-    /// There is no connection to that address, and why.
+    /// Connecting to the address failed.
     case unreachable(SocketAddress, NetworkError)
-    /// No address is known for the name.
+    /// The host name could not be resolved.
     case unknownHost(String)
     /// There is no address to connect to, or no connection is left.
     case noHosts
-    /// The server speaks none of the versions that may be spoken; its own words.
+    /// The server supports none of the allowed protocol versions. The message is the server's.
     case versionRefused(message: String)
-    /// The server wants to know who we are and no credentials were given.
+    /// The server requires authentication, and no credentials were given.
     case authenticationRequired(className: String)
-    /// The server asks for more than a user name and a password.
+    /// The server sent an authentication challenge that a user name and password cannot satisfy.
     case unexpectedChallenge
-    /// The connection has ended. Whether a request that was sent was carried out is not known.
+    /// The connection was closed. A request that was already sent may or may not have been executed.
     case connectionClosed(NetworkError?)
-    /// No answer came in time. Whether the request was carried out is not known.
+    /// No response arrived in time. The request may or may not have been executed.
     case timedOut(Duration)
-    /// As many requests as the connection may carry are waiting for answers.
+    /// The connection has reached its limit of in-flight requests.
     case tooManyRequests(limit: Int)
-    /// The server sent what is no answer of the protocol.
+    /// The server's response violates the protocol.
     case malformedResponse(String)
     case wrongValueCount(expected: Int, given: Int)
-    /// A value is none of the type that is wanted; the sentence says which.
+    /// A value cannot be converted to the required type. The message has the details.
     case invalidValue(String)
     /// The result has no column of that name.
     case noSuchColumn(String)
 }
 
 extension ClientError: CustomStringConvertible {
-    /// What has happened, as a part of a sentence.
+    /// A clause that describes the error, for use in a longer message.
     public var description: String {
         switch self {
         case .unreachable(let address, .closed):

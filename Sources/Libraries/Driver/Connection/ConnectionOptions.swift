@@ -4,59 +4,59 @@ import Primitives
 
 /// A user name and a password, for the SASL mechanism PLAIN.
 public struct Credentials: Sendable, Equatable {
-    /// The name as the server knows it.
+    /// The name of the role to log in as.
     public var user: String
-    /// Sent as it is: encrypt the connection where others can listen.
+    /// Sent in plaintext, so use TLS on untrusted networks.
     public var password: String
 
-    /// A user and a password.
+    /// Creates credentials from a user name and a password.
     public init(user: String, password: String) {
         self.user = user
         self.password = password
     }
 }
 
-/// Whatever shows credentials, a log or a debugger, shows whose they are and not the password.
+/// Logs and debuggers show the user name, but never the password.
 extension Credentials: CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
     public var description: String { "the credentials of \(user)" }
     public var debugDescription: String { description }
     public var customMirror: Mirror { Mirror(self, children: ["user": user]) }
 }
 
-/// How a connection is made.
+/// The options of a connection.
 public struct ConnectionOptions: Sendable {
-    /// The only version to speak; nil for the newest that the server speaks too.
+    /// The protocol version to use. Nil negotiates the newest one that the server supports.
     public var version: ProtocolVersion?
-    /// Whether messages are compressed, and how. Pays where the network is slow.
+    /// The compression of messages. Useful on slow networks.
     public var compression: Compression = .none
-    /// Who we are, for servers that ask.
+    /// The credentials for servers that require authentication.
     public var credentials: Credentials?
-    /// Asked who we are whenever a connection is made, for passwords that change while the program runs; then
-    /// `credentials` is not looked at. What it throws is why there is no connection.
+    /// Provides credentials for each new connection, for passwords that change at run time. If set, `credentials` is
+    /// ignored. An error that it throws fails the connection attempt.
     public var credentialSource: (@Sendable () async throws -> Credentials)?
-    /// What encrypts the connections, made ready by the network that they are made with; nil for nothing.
+    /// The TLS settings, prepared by the network that opens the connections. Nil disables encryption.
     public var security: (any TransportSecurity)?
-    /// For the connection and the handshake, each.
+    /// The timeout for connecting and, separately, for the handshake.
     public var connectTimeout: Duration = .seconds(5)
-    /// How long to wait for the answer to a request.
+    /// How long to wait for the response to a request.
     public var requestTimeout: Duration = .seconds(10)
-    /// How many requests may wait for answers at once; at most 32,768.
+    /// The maximum number of in-flight requests; at most 32,768.
     public var inFlightLimit: Int = StreamPool.largestLimit
-    /// What the server lists in its table of clients.
+    /// The driver name that the server shows in its list of clients.
     public var driverName: String = "Martlet Swift driver"
-    /// The release of this driver.
+    /// The driver version that is reported to the server.
     public var driverVersion: String = Release.name
-    /// The events to register for; given to `onEvent` on the connection's loop.
+    /// The events to register for. They are passed to `onEvent` on the connection's loop.
     public var eventTypes: [EventType] = []
-    /// Told of each event.
+    /// Called for each event.
     public var onEvent: (@Sendable (Event) -> Void)?
-    /// Called once on the connection's loop when a connection that was made has ended, for whatever reason.
+    /// Called once on the connection's loop when an established connection is closed for any reason.
     public var onClose: (@Sendable () -> Void)?
 
-    /// The newest version that the server speaks, neither compressed nor encrypted.
+    /// Creates the default options: the newest version that the server supports, without compression or encryption.
     public init() {}
 
-    /// The versions to try, in this order. Those with segments have no Snappy.
+    /// The versions to try, in order. Versions with segments do not support Snappy.
     var versions: [ProtocolVersion] {
         version.map { [$0] } ?? ProtocolVersion.released.reversed().filter { compression != .snappy || !$0.hasSegments }
     }

@@ -1,13 +1,13 @@
 public import CQL
 import Primitives
 
-/// The body of an EXECUTE without its values, written once and copied for every request.
+/// The body of an EXECUTE without its values, encoded once and copied for every request.
 public struct ExecuteTemplate: Sendable {
-    /// What comes before the first value.
+    /// The bytes before the first value.
     let head: [UInt8]
-    /// What comes behind the last value.
+    /// The bytes after the last value.
     let tail: [UInt8]
-    /// How many values each request must write.
+    /// The number of values that each request must write.
     public let valueCount: Int
 
     /// - Parameter version: the version of the connections that will use it.

@@ -1,18 +1,18 @@
 import CQL
 
-/// Knows what the answers of a server mean until a connection is ready.
+/// The state machine of the connection handshake.
 ///
 ///     STARTUP ──▶ READY                                     ready
 ///             ──▶ AUTHENTICATE ── AUTH_RESPONSE ──▶ AUTH_SUCCESS   ready
-///             ──▶ ERROR                                     another version, or the end
+///             ──▶ ERROR                                     another version, or failure
 ///
-/// A pure value: the connection sends what it says.
+/// A pure value: the connection carries out the steps that it returns.
 struct Handshake {
     enum Step: Equatable {
         /// Send an AUTH_RESPONSE.
         case answer(token: [UInt8])
         case ready
-        /// The server does not speak this version; try an older one on a new connection.
+        /// The server does not support this version. Try an older one on a new connection.
         case versionRefused(message: String)
         case refused(CQLError)
         case failed(ClientError)
@@ -44,7 +44,7 @@ struct Handshake {
         }
     }
 
-    /// Servers say it in a sentence only; all of them use these words.
+    /// Only the message identifies a version error. All servers use one of these phrases.
     private static func isAboutVersion(_ message: String) -> Bool {
         let lower = message.lowercased()
         return lower.contains("protocol version") || lower.contains("beta version")

@@ -2,14 +2,14 @@ public import CQL
 public import Environment
 public import Primitives
 
-/// One connection that carries many requests at once, for whoever counts every nanosecond.
+/// A low-level connection that pipelines many requests with minimal overhead.
 ///
-/// Requests are written one behind the other into one output buffer, which `flush` sends; answers are handed to the
-/// handler in the order in which they come. After it is connected it starts no task, stores no closure and allocates
-/// nothing for a request. `CQLConnection` puts `async` calls on top of it.
+/// Requests are appended to one output buffer, which `flush` sends. Responses go to the handler in arrival order. Once
+/// connected, it starts no task, stores no closure and allocates nothing per request. `CQLConnection` adds an `async`
+/// interface on top of it.
 ///
-/// `Sendable` is unchecked because all state is touched on `loop` only: the network makes its calls there, and whoever
-/// calls a method here must be there too.
+/// `Sendable` is unchecked because all state is accessed only on `loop`. The network calls it there, and so must every
+/// other caller.
 public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
     enum Outcome {
         case ready
@@ -17,11 +17,11 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         case failed(any Error)
     }
 
-    /// Where everything here has to be called.
+    /// The loop on which all methods must be called.
     public let loop: any Loop
-    /// Where it is connected to.
+    /// The server's address.
     public let address: SocketAddress
-    /// The version that is spoken.
+    /// The negotiated protocol version.
     public let version: ProtocolVersion
     private let options: ConnectionOptions
     private let makeHandler: @Sendable (PipelinedConnection) -> any ResponseHandler
@@ -51,10 +51,11 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         self.handshake = Handshake(credentials: credentials)
     }
 
-    /// Connects, agrees on a version (the newest first) and authenticates.
+    /// Connects, negotiates a version (newest first) and authenticates.
     ///
-    /// - Parameter makeHandler: runs on `loop` once, when requests can be sent.
-    /// - Throws: `ClientError`, the `CQLError` with which the server refuses us, or what `credentialSource` throws.
+    /// - Parameter makeHandler: runs once on `loop`, when requests can be sent.
+    /// - Throws: a `ClientError`, the `CQLError` with which the server rejects the connection, or the error of
+    ///   `credentialSource`.
     public static func connect(
         to address: SocketAddress, on loop: any Loop, network: any Network,
         options: ConnectionOptions = ConnectionOptions(),
@@ -79,7 +80,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
             switch outcome {
             case .ready: return pipeline
             case .versionRefused(let message): refusal = message
-            // No request was sent yet, so that there is nothing of which it is not known whether it has happened.
+            // No request has been sent yet, so no outcome is unknown. Report the node as unreachable.
             case .failed(ClientError.connectionClosed(let error)):
                 throw ClientError.unreachable(address, error ?? .closed)
             case .failed(let error): throw error
@@ -90,20 +91,20 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
 
     // MARK: Requests
 
-    /// How many requests wait for answers.
+    /// The number of requests awaiting a response.
     public var inFlightCount: Int { streams.waitingCount }
-    /// How many requests may wait for answers.
+    /// The maximum number of in-flight requests.
     public var inFlightLimit: Int { streams.limit }
     /// Whether requests can be sent.
     public var isOpen: Bool { connection != nil && handshake == nil && failure == nil }
-    /// Bytes that were sent and have not left yet: a sender that must not run ahead looks at this.
+    /// The number of flushed bytes that are still queued. A sender can check it to apply backpressure.
     public var unsentByteCount: Int { connection?.unsentByteCount ?? 0 }
 
-    /// Writes a request; it leaves with the next `flush`.
+    /// Buffers a request, which is sent by the next `flush`.
     ///
     /// Hot. `writeBody` must not call this connection.
     ///
-    /// - Returns: the stream on which the answer will come; nil when the limit is reached or the connection has ended.
+    /// - Returns: the stream ID of the response, or nil if the in-flight limit is reached or the connection is closed.
     public func send(
         _ opcode: Opcode, flags: FrameFlags = [], writeBody: (inout ByteWriter, ProtocolVersion) -> Void
     ) -> Int16? {
@@ -114,11 +115,11 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         return stream
     }
 
-    /// Writes an EXECUTE from its prepared parts; it leaves with the next `flush`.
+    /// Buffers an EXECUTE from a template, which is sent by the next `flush`.
     ///
-    /// Hot: two copies and the values. `writeValues` appends one [value] for each of the template's, with `writeValue`.
+    /// Hot: two copies plus the values. `writeValues` must append `template.valueCount` [value]s with `writeValue`.
     ///
-    /// - Returns: the stream on which the answer will come; nil when the limit is reached or the connection has ended.
+    /// - Returns: the stream ID of the response, or nil if the in-flight limit is reached or the connection is closed.
     public func execute(
         _ template: ExecuteTemplate, flags: FrameFlags = [], writeValues: (inout ByteWriter) -> Void
     ) -> Int16? {
@@ -131,20 +132,20 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         return stream
     }
 
-    /// Sends what was written. Inside of a handler's calls this is done for it.
+    /// Sends the buffered requests. Requests written during a handler callback are flushed automatically.
     public func flush() {
         guard let connection, !output.isEmpty else { return }
         frames.finish(&output)
         connection.send(&output)
     }
 
-    /// Sends what was written and ends the connection; the handler is told.
+    /// Sends the buffered requests and closes the connection. The handler is notified.
     public func close() {
         flush()
         connection?.close()
     }
 
-    // MARK: The network's calls
+    // MARK: Network callbacks
 
     public func opened(_ connection: any Connection) {
         self.connection = connection
@@ -208,7 +209,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         owner?.closed(reason)
     }
 
-    // MARK: Parts
+    // MARK: Response handling
 
     private func take(_ envelope: Envelope) {
         if handshake != nil { return shakeHands(envelope) }
@@ -229,7 +230,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         } catch {
             return finish(.failed(ClientError.malformedResponse(error.message)))
         }
-        // The framing that was asked for begins behind the answer to STARTUP, whatever comes after it.
+        // The negotiated framing starts right after the response to STARTUP, even if authentication follows.
         switch response {
         case .ready, .authenticate:
             splitter.startFraming(version: version, compression: options.compression)

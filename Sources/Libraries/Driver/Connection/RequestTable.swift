@@ -2,15 +2,15 @@ import CQL
 import Environment
 import Primitives
 
-/// An answer that was copied out of the read buffer.
+/// A response that was copied out of the read buffer.
 struct Reply: Sendable {
     let header: FrameHeader
     let body: [UInt8]
 }
 
-/// One request that somebody awaits.
+/// A request that a task is waiting for.
 ///
-/// `Sendable` is unchecked because it is touched on the connection's loop only.
+/// `Sendable` is unchecked because it is accessed only on the connection's loop.
 final class PendingRequest: @unchecked Sendable {
     private var continuation: UnsafeContinuation<Result<Reply, any Error>, Never>?
     private var timer: (any LoopTimer)?
@@ -29,7 +29,7 @@ final class PendingRequest: @unchecked Sendable {
         self.timer = timer
     }
 
-    /// Hands over the outcome; only the first counts.
+    /// Delivers the result. Later calls are ignored.
     func finish(_ outcome: Result<Reply, any Error>) {
         guard early == nil else { return }
         early = outcome
@@ -40,12 +40,12 @@ final class PendingRequest: @unchecked Sendable {
     }
 }
 
-/// Knows which awaited request waits on which stream of a connection.
+/// Maps the stream IDs of a connection to their pending requests.
 ///
-/// A request that was given up keeps its stream until its answer comes, since the answer could not be told from that to
-/// a later request.
+/// An abandoned request keeps its stream until its response arrives. Otherwise that response could be mistaken for the
+/// response to a later request.
 ///
-/// `Sendable` is unchecked because it is touched on the connection's loop only.
+/// `Sendable` is unchecked because it is accessed only on the connection's loop.
 final class RequestTable: ResponseHandler, @unchecked Sendable {
     private let pipeline: PipelinedConnection
     private let onEvent: (@Sendable (Event) -> Void)?
@@ -61,7 +61,7 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
         self.onClose = onClose
     }
 
-    /// Sends a request; it leaves together with those that other tasks send in the same turn of the loop.
+    /// Sends a request, batched with those that other tasks send in the same iteration of the loop.
     func send(
         _ request: PendingRequest, _ opcode: Opcode, flags: FrameFlags, timeout: Duration?,
         writeBody: (inout ByteWriter, ProtocolVersion) -> Void
@@ -98,7 +98,7 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
     }
 
     func pushed(_ envelope: Envelope) {
-        // An event that we cannot read is one of a newer protocol, and nobody registered for it.
+        // An event that cannot be decoded belongs to a newer protocol, so no caller registered for it.
         guard let onEvent, let decoded = try? Response.decode(envelope.header, envelope.body.bytes),
             case .event(let event) = decoded.response
         else { return }

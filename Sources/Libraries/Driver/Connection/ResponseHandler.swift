@@ -1,22 +1,22 @@
 public import CQL
 
-/// What a `PipelinedConnection` tells its owner, always on the connection's loop.
+/// Receives the events of a `PipelinedConnection`, always on the connection's loop.
 public protocol ResponseHandler: AnyObject {
-    /// The answer to the request on `stream` has come. The stream is free again; further requests may be sent at once.
+    /// The response on `stream` has arrived. The stream is free again, and more requests may be sent immediately.
     ///
-    /// Hot: once for every request. The body of the envelope is valid for the duration of the call.
+    /// Hot: once per request. The envelope's body is valid only during the call.
     func completed(_ stream: Int16, _ envelope: Envelope)
 
-    /// The server tells something without having been asked.
+    /// The server has pushed an event.
     func pushed(_ envelope: Envelope)
 
-    /// All answers that could be read for now have been handed over; what was sent meanwhile leaves afterwards.
+    /// All currently available responses have been delivered. Requests written meanwhile are flushed after this call.
     func receiveCompleted()
 
-    /// The server has taken everything that was sent, after it had not kept up.
+    /// The send queue is empty again after the server had fallen behind.
     func drained()
 
-    /// The connection has ended; requests without an answer get none. The last call.
+    /// The connection is closed, and pending requests get no response. Always the last call.
     func closed(_ error: ClientError)
 }
 

@@ -1,20 +1,20 @@
-/// Something that answers and does not speak CQL, known by the first byte of what it says.
+/// A protocol other than CQL, recognized by the first byte that the server sends.
 enum Stranger: CustomStringConvertible {
     case encrypted
     case web
 
-    /// - Returns: nil for what may be a CQL server of another version.
+    /// - Returns: nil if the byte may come from a CQL server with another version.
     init?(firstByte: UInt8) {
         switch firstByte {
-        // An alert of TLS (RFC 8446, 5.1).
+        // A TLS alert (RFC 8446, 5.1).
         case 0x15: self = .encrypted
-        // HTTP, as the admin port speaks it.
+        // HTTP, as on the admin port.
         case UInt8(ascii: "H"): self = .web
         default: return nil
         }
     }
 
-    /// A part of a sentence.
+    /// A clause for use in a longer message.
     var description: String {
         switch self {
         case .encrypted: "the port requires TLS"

@@ -1,15 +1,14 @@
-/// The stream numbers of a connection: which are free, and which wait for an answer.
+/// Allocates the stream IDs of a connection.
 ///
-/// Hot: one `take` and one `release` for every request; nothing is allocated once as many streams have been in use as
-/// ever are.
+/// Hot: one `take` and one `release` per request. Nothing is allocated after peak concurrency has been reached.
 struct StreamPool {
-    /// Streams are the non-negative numbers of 16 bits.
+    /// Stream IDs are the non-negative 16-bit integers.
     static let largestLimit: Int = 32_768
 
     let limit: Int
-    /// Streams that were used and are free again; the last freed is taken first, since its slots are warm.
+    /// Released stream IDs. The most recent is reused first, because its slots are still in the CPU cache.
     private var free: [Int16] = []
-    /// Whether a stream waits for an answer, by its number; as long as numbers have been given out.
+    /// Whether each stream ID allocated so far is awaiting a response.
     private var isWaiting: [Bool] = []
     private(set) var waitingCount = 0
 
@@ -17,7 +16,7 @@ struct StreamPool {
         self.limit = max(1, min(limit, StreamPool.largestLimit))
     }
 
-    /// Takes a free stream; nil when all wait for answers.
+    /// Returns a free stream ID, or nil if all are in use.
     mutating func take() -> Int16? {
         if let stream = free.popLast() {
             isWaiting[Int(stream)] = true
@@ -31,7 +30,7 @@ struct StreamPool {
         return stream
     }
 
-    /// Frees the stream of an answer; false when nothing was asked on it.
+    /// Frees the stream ID of a response. Returns false if no request was pending on it.
     mutating func release(_ stream: Int16) -> Bool {
         let index = Int(stream)
         guard index >= 0, index < isWaiting.count, isWaiting[index] else { return false }

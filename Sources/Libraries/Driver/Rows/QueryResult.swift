@@ -2,27 +2,27 @@ public import CQL
 public import Environment
 public import Primitives
 
-/// What came of a request.
+/// The result of a request.
 public struct QueryResult: Sendable {
-    /// What a request can come to.
+    /// The kinds of result.
     public enum Outcome: Sendable {
-        /// It was done, and there is nothing to tell.
+        /// The statement succeeded and returned nothing.
         case void
-        /// Rows, of which there may be none.
+        /// A possibly empty page of rows.
         case rows(ResultRows)
-        /// Unqualified names are of another keyspace from now on.
+        /// A USE changed the keyspace of unqualified names.
         case setKeyspace(String)
-        /// A keyspace, a table or the like was created, changed or dropped.
+        /// A keyspace, table or other schema element was created, altered or dropped.
         case schemaChange(SchemaChange)
     }
 
-    /// What it came to.
+    /// The kind of result and its contents.
     public let outcome: Outcome
-    /// The session under which the server recorded what it did, when that was asked for.
+    /// The tracing session ID, if tracing was requested.
     public let tracingID: UUID?
     /// The server's warnings, and the driver's if a schema change did not reach schema agreement.
     public internal(set) var warnings: [String]
-    /// The node that carried the request out.
+    /// The node that coordinated the request.
     public let coordinator: SocketAddress
 
     init(_ reply: DecodedReply, from coordinator: SocketAddress, knownColumns: [ColumnSpecification] = []) throws {
@@ -43,15 +43,15 @@ public struct QueryResult: Sendable {
         }
     }
 
-    /// The rows of this page; none for statements without a result.
+    /// The rows of this page. Empty for statements that return no rows.
     public var rows: ResultRows {
         if case .rows(let rows) = outcome { rows } else { ResultRows.none }
     }
 
-    /// Where the next page starts; nil after the last.
+    /// Where the next page starts; nil for the last page.
     public var pagingState: [UInt8]? { rows.pagingState }
 
-    /// What a conditional statement says in its column `[applied]`; nil for other statements.
+    /// The `[applied]` column of a conditional statement. Nil for other statements.
     public var wasApplied: Bool? {
         guard let first = rows.first(where: { _ in true }), let index = first.index(of: "[applied]") else { return nil }
         return first.bytes(at: index).map { $0 != [0] }

@@ -1,13 +1,13 @@
 public import CQL
 import Primitives
 
-/// The rows of one page. They stay in the bytes of the answer; a value is decoded when it is asked for.
+/// The rows of one page. They stay in the response's bytes, and each value is decoded on access.
 public struct ResultRows: Sequence, Sendable {
-    /// The columns in the order of their values.
+    /// The columns, in the order of each row's values.
     public let columns: [ColumnSpecification]
-    /// Where the next page starts; nil after the last.
+    /// Where the next page starts; nil for the last page.
     public let pagingState: [UInt8]?
-    /// How many rows the page has.
+    /// The number of rows in the page.
     public let count: Int
     private let body: [UInt8]
     private let offset: Int
@@ -28,7 +28,7 @@ public struct ResultRows: Sequence, Sendable {
             offset: rows.rowsOffset)
     }
 
-    /// Whether the page has no rows; there may be further pages.
+    /// Whether the page has no rows. More pages may still follow.
     public var isEmpty: Bool { count == 0 }
     public var underestimatedCount: Int { count }
 
@@ -37,7 +37,7 @@ public struct ResultRows: Sequence, Sendable {
         return Iterator(columns: columns, body: body, cursor: cursor, left: count)
     }
 
-    /// Walks the rows from the first to the last.
+    /// Iterates over the rows in order.
     public struct Iterator: IteratorProtocol {
         let columns: [ColumnSpecification]
         let body: [UInt8]
@@ -51,7 +51,7 @@ public struct ResultRows: Sequence, Sendable {
             var values: [WireValue] = []
             values.reserveCapacity(columns.count)
             for _ in columns {
-                // A body that ends early ends the rows.
+                // A truncated body ends the iteration.
                 guard let value = cursor.next(in: bytes.span.bytes) else {
                     left = 0
                     return nil

@@ -4,9 +4,9 @@ import Primitives
 
 /// One row of a result.
 public struct Row: Sendable {
-    /// The columns in the order of their values.
+    /// The columns, in the order of the values.
     public let columns: [ColumnSpecification]
-    /// The bytes that the values lie in.
+    /// The response body that contains the values.
     package let body: [UInt8]
     package let values: [WireValue]
 
@@ -16,17 +16,17 @@ public struct Row: Sendable {
         self.values = values
     }
 
-    /// How many columns there are.
+    /// The number of columns.
     public var count: Int { columns.count }
 
-    /// The index of the first column of that name.
+    /// Returns the index of the first column with this name.
     public func index(of name: String) -> Int? {
         columns.firstIndex { $0.name == name }
     }
 
-    /// The value of a column as a Swift type; nil for null.
+    /// The value of a column as a Swift type, or nil if it is null.
     ///
-    /// - Throws: `ClientError.noSuchColumn`, or `.invalidValue` when the value is none of that type.
+    /// - Throws: `ClientError.noSuchColumn`, or `.invalidValue` if the value cannot be converted to that type.
     public subscript<Value: CQLDecodable>(_ name: String, as type: Value.Type) -> Value? {
         get throws {
             guard let index = index(of: name) else { throw ClientError.noSuchColumn(name) }
@@ -47,29 +47,29 @@ public struct Row: Sendable {
         }
     }
 
-    /// The bytes of a value as they came; nil for null and for columns that are not there.
+    /// Returns the serialized value, or nil if it is null or the column does not exist.
     public func bytes(at index: Int) -> [UInt8]? {
         guard index >= 0, index < values.count else { return nil }
         return body.span.bytes.array(of: values[index])
     }
 
-    /// The bytes of a value as they came; nil for null and for columns that are not there.
+    /// Returns the serialized value, or nil if it is null or the column does not exist.
     public func bytes(_ name: String) -> [UInt8]? {
         index(of: name).flatMap { bytes(at: $0) }
     }
 
-    /// Whether a value is null, or not there.
+    /// Whether the value is null or the column does not exist.
     public func isNull(at index: Int) -> Bool {
         index < 0 || index >= values.count || !values[index].hasBytes
     }
 
-    /// A value as a constant in CQL; `null` for null.
+    /// Returns a value as a CQL literal, or `null`.
     public func literal(at index: Int) -> String {
         guard let bytes = bytes(at: index) else { return "null" }
         return columns[index].type.cqlLiteral(of: bytes.span.bytes)
     }
 
-    /// A value as a constant in CQL; `null` for null and for columns that are not there.
+    /// Returns a value as a CQL literal, or `null` if it is null or the column does not exist.
     public func literal(_ name: String) -> String {
         index(of: name).map { literal(at: $0) } ?? "null"
     }

@@ -1,27 +1,27 @@
 public import CQL
 public import Environment
 
-/// How a session with hosts that are named is made.
+/// The options of a session with a fixed list of hosts.
 public struct SessionOptions: Sendable {
-    /// Version, compression, user and password, and how long to wait.
+    /// The protocol version, compression, credentials and timeouts.
     public var connection = ConnectionOptions()
-    /// One carries thousands of requests at a time.
+    /// The number of connections to each host. One connection handles thousands of concurrent requests.
     public var connectionsPerHost = 1
     /// The keyspace of unqualified names.
     public var keyspace: String?
 
-    /// One connection to each host.
+    /// Creates the default options, with one connection to each host.
     public init() {}
 }
 
-/// What a program talks to a database with. Any number of tasks may use it at once.
+/// An application's session with a database. Any number of tasks may use it concurrently.
 ///
-/// It stands on a `ClusterSession`, which finds all nodes and sends each request to one that has the data, or on
-/// connections to some hosts alone, which are used in turn.
+/// It is backed either by a `ClusterSession`, which discovers all nodes and routes each request to a replica, or by
+/// connections to a fixed list of hosts, which are used round-robin.
 public final class CQLSession: Sendable {
-    /// The cluster that the session follows, with its nodes; nil when it keeps to the hosts that it was given.
+    /// The underlying cluster session. Nil if the session uses a fixed list of hosts.
     public let cluster: ClusterSession?
-    /// What requests ask for that say nothing else.
+    /// The default request options.
     package let requestDefaults: QueryOptions
     let carrier: any RequestCarrier
     private let observer: (any RequestObserver)?
@@ -34,9 +34,9 @@ public final class CQLSession: Sendable {
         self.observer = nil
     }
 
-    /// A session with a whole cluster.
+    /// Creates a session with an entire cluster.
     ///
-    /// - Parameter observer: told of every request.
+    /// - Parameter observer: notified of every request.
     package init(_ cluster: ClusterSession, observer: (any RequestObserver)? = nil) {
         self.cluster = cluster
         self.requestDefaults = cluster.options.requestDefaults
@@ -44,17 +44,17 @@ public final class CQLSession: Sendable {
         self.observer = observer
     }
 
-    /// Connects to all of `addresses` and to nothing else; it is enough when one of them answers.
+    /// Connects only to `addresses`, without discovering other nodes. At least one must respond.
     ///
-    /// - Parameter host: the world outside of the process; connections are spread over its loops.
-    /// - Throws: the error of the first address when none answers.
+    /// - Parameter host: provides the network, clocks and event loops. Connections are distributed over its loops.
+    /// - Throws: the error of the first address if none responds.
     public static func connect(
         to addresses: [SocketAddress], options: SessionOptions = SessionOptions(), host: Host
     ) async throws -> CQLSession {
         CQLSession(try await HostRotation.connect(to: addresses, options: options, host: host))
     }
 
-    /// Finds the addresses of a host by its name and connects to the first that answers.
+    /// Resolves a host name and connects to the first of its addresses that responds.
     public static func connect(
         toHost name: String, port: UInt16, options: SessionOptions = SessionOptions(), host: Host
     ) async throws -> CQLSession {
@@ -75,10 +75,10 @@ public final class CQLSession: Sendable {
         throw last
     }
 
-    /// The version that the connections speak.
+    /// The protocol version of the connections.
     public var version: ProtocolVersion? { openConnections.first?.version }
 
-    /// The connections that are up.
+    /// The connections that are currently open.
     public var openConnections: [CQLConnection] { carrier.openConnections }
 
     package var host: Host { carrier.host }
@@ -87,7 +87,7 @@ public final class CQLSession: Sendable {
     /// The keyspace of unqualified names.
     public var keyspace: String? { carrier.keyspace }
 
-    /// Sends a statement's text as it is, with values for its bind markers.
+    /// Executes an unprepared statement, with values for its bind markers.
     ///
     /// - Throws: the server's `CQLError`, a `ClientError`, or `NoNodeAvailable`.
     @_disfavoredOverload
@@ -100,7 +100,7 @@ public final class CQLSession: Sendable {
         return try await send(request)
     }
 
-    /// Prepares a statement; nodes that do not know it are taught when they are asked to execute it.
+    /// Prepares a statement. A node that does not have it prepares it on first execution.
     public func prepare(_ text: String) async throws -> PreparedStatement {
         try await carrier.prepare(text)
     }
@@ -115,7 +115,7 @@ public final class CQLSession: Sendable {
         return try await send(request)
     }
 
-    /// Sends a batch.
+    /// Executes a batch.
     public func batch(
         _ statements: [BatchStatement], type: BatchType = .logged, options: QueryOptions = QueryOptions(),
         isTraced: Bool = false
@@ -125,7 +125,7 @@ public final class CQLSession: Sendable {
         return try await send(request)
     }
 
-    /// The pages of a statement's result, each fetched when it is asked for.
+    /// Returns the pages of a statement's result, fetched on demand.
     @_disfavoredOverload
     public func pages(
         _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
@@ -134,7 +134,7 @@ public final class CQLSession: Sendable {
         pages(options: options, pageSize: pageSize) { _ in .text(text, values: values) }
     }
 
-    /// The pages of a prepared statement's result, each fetched when it is asked for.
+    /// Returns the pages of a prepared statement's result, fetched on demand.
     public func pages(
         _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
         pageSize: Int32 = 5_000
@@ -142,7 +142,7 @@ public final class CQLSession: Sendable {
         pages(options: options, pageSize: pageSize) { _ in .prepared(statement, values: values) }
     }
 
-    /// The pages of whatever `content` says when the first of them is asked for.
+    /// Returns the pages of the request that `content` builds, which is not called until a page is fetched.
     package func pages(
         options: QueryOptions, pageSize: Int32,
         of content: @escaping @Sendable (CQLSession) async throws -> SessionRequest.Content
@@ -152,12 +152,12 @@ public final class CQLSession: Sendable {
         }
     }
 
-    /// Ends all connections. Requests that wait for an answer get an error.
+    /// Closes all connections. In-flight requests fail.
     public func close() {
         carrier.close()
     }
 
-    /// Carries a request out and lets the observer see it.
+    /// Executes a request through the observer, if there is one.
     package func send(_ request: SessionRequest) async throws -> QueryResult {
         var request: SessionRequest = request
         request.isIdempotent = request.isIdempotent || request.content.isSelect
@@ -167,7 +167,7 @@ public final class CQLSession: Sendable {
         }
     }
 
-    /// The statement of that text, prepared when it is needed for the first time in the present keyspace.
+    /// Returns the cached prepared statement for this text and the current keyspace, preparing it on first use.
     package func prepared(_ text: String) async throws -> PreparedStatement {
         let place: String? = keyspace
         if let known = statements.find(text, keyspace: place) { return known }

@@ -2,9 +2,9 @@ import CQL
 import Environment
 import Synchronization
 
-/// Connections to hosts that were named, used in turn.
+/// Connections to a fixed list of hosts, used round-robin.
 ///
-/// A connection that has ended is made anew when it is its turn; while that fails, the next one is used.
+/// A closed connection is reopened when it is next selected. If that fails, the next one is used.
 final class HostRotation: Sendable, RequestCarrier {
     private struct Slot {
         let address: SocketAddress
@@ -28,9 +28,9 @@ final class HostRotation: Sendable, RequestCarrier {
         self.host = host
     }
 
-    /// Connects to all of `addresses`; it is enough when one of them answers.
+    /// Connects to all of `addresses`. At least one must respond.
     ///
-    /// - Throws: the error of the first address when none answers.
+    /// - Throws: the error of the first address if none responds.
     static func connect(
         to addresses: [SocketAddress], options: SessionOptions, host: Host
     ) async throws -> HostRotation {
@@ -66,7 +66,7 @@ final class HostRotation: Sendable, RequestCarrier {
     func send(_ request: SessionRequest) async throws -> QueryResult {
         let connection = try await nextConnection(for: request)
         var result: QueryResult = try await connection.send(request)
-        // The next statement may go to another host.
+        // Wait for schema agreement, because the next statement may go to another host.
         if case .schemaChange = result.outcome, openConnections.contains(where: { $0.address != connection.address }) {
             let warning: String? = await connection.awaitSchemaAgreement(host.time) { address in
                 openConnections.contains { $0.address == address }
@@ -77,14 +77,14 @@ final class HostRotation: Sendable, RequestCarrier {
         return result
     }
 
-    /// Prepares a statement on one connection of every host; it is enough when one of them can.
+    /// Prepares a statement on one connection to every host. Only the first must succeed.
     func prepare(_ text: String) async throws -> PreparedStatement {
         let connection = try await nextConnection()
         let statement = try await connection.prepare(text)
         var taught: [SocketAddress] = [connection.address]
         for other in openConnections where !taught.contains(other.address) {
             taught.append(other.address)
-            // A host that cannot learn it now is taught when it is asked to execute it.
+            // If this fails, the statement is prepared on that host on first execution.
             _ = try? await other.prepare(text)
         }
         return statement
@@ -98,9 +98,9 @@ final class HostRotation: Sendable, RequestCarrier {
         for connection in connections { connection.close() }
     }
 
-    // MARK: Choosing
+    // MARK: Connection selection
 
-    /// The next connection in turn that is up, in the session's keyspace.
+    /// Returns the next open connection, round-robin, switched to the session's keyspace.
     private func nextConnection(for request: SessionRequest? = nil) async throws -> CQLConnection {
         let count: Int = state.withLock { $0.slots.count }
         var lastError: any Error = ClientError.noHosts
@@ -127,7 +127,7 @@ final class HostRotation: Sendable, RequestCarrier {
         let loop: any Loop = host.loops[index % host.loops.count]
         let made = try await CQLConnection.connect(
             to: slot.address, on: loop, network: host.network, options: options.connection)
-        // Another task may have been faster, or the session may have been closed meanwhile.
+        // Another task may have connected first, or the session may have been closed meanwhile.
         let kept: CQLConnection? = state.withLock { state in
             if state.isClosed { return nil }
             if let present = state.slots[index].connection, present.isOpen { return present }
@@ -141,7 +141,7 @@ final class HostRotation: Sendable, RequestCarrier {
 
     private func enterKeyspace(_ connection: CQLConnection, for request: SessionRequest?) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
-        // USE is the way out of a keyspace that has been dropped.
+        // Skip this for a USE, which must work even if the current keyspace has been dropped.
         if case .text(let text, _)? = request?.content, case .use? = (try? CQLParser.parse(text))?.statement { return }
         _ = try await connection.query("USE \(Identifier.quoted(wanted))")
     }

@@ -1,7 +1,7 @@
 public import CQL
 import Synchronization
 
-/// A statement that servers have parsed already. It may be executed on every connection, any number of times.
+/// A prepared statement. It may be executed on any connection, any number of times.
 public final class PreparedStatement: Sendable {
     private struct Known {
         var markers: PreparedMetadata
@@ -9,11 +9,11 @@ public final class PreparedStatement: Sendable {
         var columns: [ColumnSpecification]
     }
 
-    /// The statement as it was prepared.
+    /// The CQL text that was prepared.
     public let text: String
     /// The keyspace of its unqualified names: the one given to `prepare`, or else the connection's at that time.
     public let keyspace: String?
-    /// What servers call it.
+    /// The ID that servers use for the statement.
     public let statementID: [UInt8]
     private let known: Mutex<Known>
 
@@ -27,10 +27,10 @@ public final class PreparedStatement: Sendable {
         self.known = Mutex(Known(markers: markers, metadataID: resultMetadataID, columns: columns))
     }
 
-    /// The bind markers, with the types of their values; others when the table was dropped and made anew.
+    /// The bind markers and their types. They may change if the table is dropped and recreated.
     public var markers: PreparedMetadata { known.withLock { $0.markers } }
 
-    /// The result's columns and their identifier (empty before v5), which change when the table does.
+    /// The result columns and their metadata ID (empty before v5). Both change when the table does.
     public var result: (metadataID: [UInt8], columns: [ColumnSpecification]) {
         known.withLock { ($0.metadataID, $0.columns) }
     }
@@ -51,7 +51,7 @@ public final class PreparedStatement: Sendable {
     }
 }
 
-/// One statement of a batch: a text or a prepared statement, and its values.
+/// One statement of a batch, either text or prepared, with its values.
 public struct BatchStatement: Sendable {
     private enum Source {
         case text(String)
@@ -60,29 +60,29 @@ public struct BatchStatement: Sendable {
 
     private let source: Source
     private let values: [(any CQLEncodable)?]
-    /// The values as they are sent, when they are known as that.
+    /// The values in serialized form, if they were provided that way.
     private var bound: [BoundValue]?
 
-    /// A text as it is, with values for its markers.
+    /// Creates an unprepared statement with values for its markers.
     public init(_ text: String, values: [(any CQLEncodable)?] = []) {
         self.source = .text(text)
         self.values = values
     }
 
-    /// A prepared statement, with values for its markers.
+    /// Creates a prepared statement with values for its markers.
     public init(_ statement: PreparedStatement, values: [(any CQLEncodable)?] = []) {
         self.source = .prepared(statement)
         self.values = values
     }
 
-    /// - Parameter bound: values that were made for the statement's markers.
+    /// - Parameter bound: values that are already serialized for the statement's markers.
     package init(_ statement: PreparedStatement, bound: [BoundValue]) {
         self.source = .prepared(statement)
         self.values = []
         self.bound = bound
     }
 
-    /// The prepared statement; nil for a text.
+    /// Nil for an unprepared statement.
     var prepared: PreparedStatement? {
         if case .prepared(let statement) = source { statement } else { nil }
     }

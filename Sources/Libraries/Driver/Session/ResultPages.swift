@@ -1,6 +1,6 @@
 import CQL
 
-/// The pages of a result, one after the other.
+/// An asynchronous sequence of the pages of a result.
 ///
 ///     for try await page in session.pages("SELECT * FROM events") {
 ///         for row in page.rows { … }
@@ -8,12 +8,12 @@ import CQL
 public struct ResultPages: AsyncSequence, Sendable {
     public typealias Element = QueryResult
 
-    /// What the pages are asked for with; the size of a page and its place are added.
+    /// The options for each page request. The page size and paging state are added to them.
     let options: QueryOptions
     let pageSize: Int32
     let fetch: @Sendable (QueryOptions) async throws -> QueryResult
 
-    /// All rows, page after page.
+    /// The rows of all pages.
     public var rows: AsyncRows { AsyncRows(pages: self) }
 
     public func makeAsyncIterator() -> Iterator {
@@ -22,7 +22,7 @@ public struct ResultPages: AsyncSequence, Sendable {
         return Iterator(options: options, fetch: fetch)
     }
 
-    /// Fetches a page when asked for the next one, and none before.
+    /// Fetches each page on demand, without prefetching.
     public struct Iterator: AsyncIteratorProtocol {
         var options: QueryOptions
         let fetch: @Sendable (QueryOptions) async throws -> QueryResult
@@ -48,7 +48,7 @@ public struct AsyncRows: AsyncSequence, Sendable {
         Iterator(pages: pages.makeAsyncIterator(), rows: ResultRows.none.makeIterator())
     }
 
-    /// Walks one page and fetches the next.
+    /// Iterates over one page, then fetches the next.
     public struct Iterator: AsyncIteratorProtocol {
         var pages: ResultPages.Iterator
         var rows: ResultRows.Iterator

@@ -2,14 +2,14 @@ package import CQL
 package import DataModel
 import Environment
 
-/// One request as a session hands it to the connection that is to carry it out.
+/// A request that a session passes to a connection.
 package struct SessionRequest: Sendable {
     package enum Content: Sendable {
         case text(String, values: [(any CQLEncodable)?])
         case prepared(PreparedStatement, values: [(any CQLEncodable)?])
         case batch([BatchStatement], BatchType)
 
-        /// Whether it only reads, so that it may be executed any number of times.
+        /// Whether it is a SELECT, which is always safe to retry.
         var isSelect: Bool {
             switch self {
             case .text(let text, _): Content.isSelect(text)
@@ -27,7 +27,7 @@ package struct SessionRequest: Sendable {
             }
         }
 
-        /// Whether it waits for a backup job or reads all the backups of a destination, which no timeout suits.
+        /// Whether it waits for a backup job or lists all backups of a destination. Such requests have no timeout.
         var isLongRunning: Bool {
             switch self {
             case .text(let text, _): isBackup && Content.isLongRunning(text)
@@ -50,13 +50,13 @@ package struct SessionRequest: Sendable {
 
     package let content: Content
     package var options: QueryOptions
-    /// Whether it may be executed twice.
+    /// Whether it is safe to execute twice.
     package var isIdempotent = false
-    /// Where the data is; what is prepared says it itself.
+    /// The routing token. For a prepared statement it is computed from the bound values instead.
     package var token: Token?
-    /// Whether the server is to record what it does.
+    /// Whether the server should trace the request.
     package var isTraced = false
-    /// What servers that speak version 4 or later hand to their plug-ins and give back.
+    /// The custom payload, which servers pass to their plug-ins. Requires protocol v4 or later.
     package var payload: [String: [UInt8]?] = [:]
 
     package init(_ content: Content, options: QueryOptions = QueryOptions()) {
@@ -65,17 +65,17 @@ package struct SessionRequest: Sendable {
     }
 }
 
-/// Is told of every request of a session, and may add to it: what measures and traces.
+/// Intercepts every request of a session and may modify it. Used for metrics and tracing.
 package protocol RequestObserver: Sendable {
     /// - Parameters:
-    ///   - keyspace: that of unqualified names.
-    ///   - send: carries the request out; called once.
+    ///   - keyspace: the keyspace of unqualified names.
+    ///   - send: executes the request. Must be called once.
     func observe(
         _ request: SessionRequest, keyspace: String?, send: (SessionRequest) async throws -> QueryResult
     ) async throws -> QueryResult
 }
 
-/// What a session stands on: connections to one or many nodes.
+/// The transport of a session: connections to one or more nodes.
 protocol RequestCarrier: AnyObject, Sendable {
     /// The keyspace of unqualified names.
     var keyspace: String? { get }

@@ -1,8 +1,8 @@
 import Synchronization
 
-/// Prepared statements by their texts; when there are too many, the one that was not needed for the longest time goes.
+/// An LRU cache of prepared statements, keyed by text and keyspace.
 final class StatementCache: Sendable {
-    /// A program has some hundreds at most, unless it writes values into its texts.
+    /// An application has at most a few hundred statements, unless it embeds values in their text.
     static let limit: Int = 1_000
 
     private struct Key: Hashable {

@@ -1,14 +1,14 @@
-/// Timestamps for writes, each greater than the one before it, whatever the clock does.
+/// Generates strictly increasing write timestamps, even if the clock goes backward.
 ///
-/// With them the order in which a client writes is the order that counts, even where servers carry the writes out at the
-/// same time or have clocks that differ.
+/// A client's writes then take effect in the order in which it issued them, even if servers execute them concurrently
+/// or have skewed clocks.
 public struct WriteTimestamps: Sendable {
     private var last: Int64 = 0
 
-    /// The first is whatever the clock says.
+    /// Creates a generator whose first timestamp is the clock's time.
     public init() {}
 
-    /// - Parameter wallMicroseconds: microseconds since 1970, as the clock has them.
+    /// - Parameter wallMicroseconds: the current time in microseconds since 1970.
     public mutating func next(wallMicroseconds: Int64) -> Int64 {
         last = max(last &+ 1, wallMicroseconds)
         return last

@@ -3,36 +3,36 @@ public import DataModel
 
 /// A Swift value that can be bound to a marker.
 ///
-/// Integers become whatever integer type the marker has, if they fit; strings become every type that has a text form.
-/// Without a known type (statements that were not prepared) `Int8` to `Int64`, `Float`, `Double`, `Bool`, `String`,
-/// `UUID` and `[UInt8]` are tinyint to bigint, float, double, boolean, text, uuid and blob; `Int` is bigint.
+/// An integer converts to the marker's integer type if it fits. A string converts to any type that has a text format.
+/// For unprepared statements the type is unknown: `Int8` to `Int64`, `Float`, `Double`, `Bool`, `String`, `UUID` and
+/// `[UInt8]` then map to tinyint to bigint, float, double, boolean, text, uuid and blob, and `Int` maps to bigint.
 public protocol CQLEncodable: Sendable {
-    /// The value for a marker of `type`; nil when that is not known.
+    /// Serializes the value for a marker of `type`, which is nil if it is unknown.
     ///
-    /// - Throws: `ClientError.invalidValue` when there is no such value of the type.
+    /// - Throws: `ClientError.invalidValue` if the value cannot be converted to the type.
     func boundValue(as type: CQLType?) throws -> BoundValue
 }
 
 /// A Swift type that can hold the values of some CQL types.
 public protocol CQLDecodable {
-    /// - Parameter cqlBytes: the bytes of a value of `type` that is not null.
-    /// - Throws: `ClientError.invalidValue` when this type cannot hold it.
+    /// - Parameter cqlBytes: a serialized, non-null value of `type`.
+    /// - Throws: `ClientError.invalidValue` if this type cannot represent it.
     init(cqlBytes: RawSpan, type: CQLType) throws
 }
 
-/// What can be bound and read.
+/// A type that can be both bound and read.
 public typealias CQLValue = CQLEncodable & CQLDecodable
 
-/// The value that leaves a column as it is.
+/// A bound value that leaves a column unchanged.
 public struct Unset: CQLEncodable {
-    /// There is nothing to say about it.
+    /// Creates an unset value.
     public init() {}
 
     public func boundValue(as type: CQLType?) throws -> BoundValue { .unset }
 }
 
 extension CQLEncodable {
-    /// The bytes of an element of a collection, which can be neither null nor unset.
+    /// Serializes a collection element, which can be neither null nor unset.
     func elementBytes(as type: CQLType?) throws -> [UInt8] {
         guard case .bytes(let bytes) = try boundValue(as: type) else {
             throw ClientError.invalidValue("a collection element cannot be null or unset")

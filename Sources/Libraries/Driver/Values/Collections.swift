@@ -5,7 +5,7 @@ import Primitives
 /// Lists, sets and vectors; arrays of `UInt8` are the raw bytes of a value of any type.
 extension Array: CQLEncodable where Element: CQLEncodable {
     public func boundValue(as type: CQLType?) throws -> BoundValue {
-        // An array without elements could be cast to one of any type.
+        // Check the element type, because an empty array can be cast to any array type.
         if Element.self == UInt8.self, let bytes = self as? [UInt8] { return .bytes(bytes) }
         switch type {
         case nil: return .bytes(CollectionValue.list(try map { try $0.elementBytes(as: nil) }))

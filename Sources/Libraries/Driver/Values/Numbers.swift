@@ -23,10 +23,10 @@ extension Int8: CQLValue {}
 extension Int16: CQLValue {}
 extension Int32: CQLValue {}
 extension Int64: CQLValue {}
-/// A byte: the bits of a tinyint. Arrays of it are blobs.
+/// Maps to the bits of a tinyint. An array of bytes is a blob.
 extension UInt8: CQLValue {}
 
-/// Integers of all widths.
+/// Converts integers of all widths.
 enum IntegerValue {
     static func bytes(_ number: Int128, as type: CQLType) throws -> [UInt8] {
         switch type.kind {
@@ -45,7 +45,7 @@ enum IntegerValue {
         throw mismatch(number, type)
     }
 
-    /// The number that a value is; nil for types that are no integers and for numbers beyond 128 bits.
+    /// Decodes an integer. Returns nil for non-integer types and for values beyond 128 bits.
     static func number(_ bytes: RawSpan, _ type: CQLType) -> Int128? {
         switch type.kind {
         case .tinyint: loadBigEndian(bytes, as: Int8.self).map { Int128($0) }

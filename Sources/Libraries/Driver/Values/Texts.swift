@@ -12,7 +12,7 @@ extension String: CQLValue {
         }
     }
 
-    /// The text of a value; one of a type with parts is shown as a constant in CQL.
+    /// Decodes a value as text. A compound value becomes a CQL literal.
     public init(cqlBytes: RawSpan, type: CQLType) throws {
         self = type.plainText(of: cqlBytes) ?? type.cqlLiteral(of: cqlBytes)
     }
