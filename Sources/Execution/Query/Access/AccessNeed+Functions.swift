@@ -5,7 +5,7 @@ import DataModel
 ///
 /// A signature that cannot be resolved needs none here, because the statement then fails with that error.
 extension AccessNeed {
-    /// - Parameter used: the functions of an aggregate.
+    /// - Parameter used: the state function and final function of an aggregate.
     static func creating(
         _ name: QualifiedName, _ types: [TypeName], orReplace: Bool, using used: [(String?, [TypeName])] = [],
         _ session: String?, _ schema: Schema
@@ -33,7 +33,7 @@ extension AccessNeed {
 }
 
 extension AccessResource {
-    /// The function or aggregate that this resource is.
+    /// Returns the function or aggregate that this resource names.
     func definition(in schema: Schema) -> FunctionDefinition? {
         guard case .function(let keyspace, let name, let types) = self else { return nil }
         return schema.keyspaces[keyspace]?.functions.values

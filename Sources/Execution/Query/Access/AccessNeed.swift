@@ -1,17 +1,17 @@
 import CQL
 import DataModel
 
-/// A right that a statement takes.
+/// A permission on a resource that a statement requires.
 struct AccessNeed: Equatable {
     let permission: Permission
     let resource: AccessResource
 
-    /// What a change of the schema takes. A name without a keyspace, where the session has none, takes nothing: there is
-    /// nothing that it could change.
+    /// Returns the permissions that a schema change requires. An unqualified name in a session without a keyspace
+    /// requires none, because the statement cannot change anything.
     ///
     /// - Parameters:
     ///   - session: the keyspace of the session.
-    ///   - schema: where an index or a function is looked for.
+    ///   - schema: resolves indexes and functions.
     static func of(_ change: Statement, _ session: String?, _ schema: Schema) -> [AccessNeed] {
         func tables(_ permission: Permission, in keyspace: String?) -> [AccessNeed] {
             (keyspace ?? session).map { [AccessNeed(permission: permission, resource: .allTables(keyspace: $0))] } ?? []
@@ -56,9 +56,9 @@ struct AccessNeed: Equatable {
                 create.aggregate, create.argumentTypes, orReplace: create.orReplace, using: used, session, schema)
         case .dropFunction(let drop): return dropping(drop, isAggregate: false, session, schema)
         case .dropAggregate(let drop): return dropping(drop, isAggregate: true, session, schema)
-        // What they change or remove is never there.
+        // Triggers never exist, so these statements change nothing.
         case .createTrigger, .dropTrigger: return []
-        // No changes of the schema: what they take is known from their plans, and depends on the roles.
+        // Not schema changes. Their permissions follow from their plans or depend on the roles.
         case .select, .insert, .insertJSON, .update, .delete, .batch, .truncate, .use, .describe, .explain: return []
         case .transaction, .backup: return []
         case .createRole, .alterRole, .dropRole, .createUser, .alterUser, .dropUser, .grantRole, .revokeRole,

@@ -1,14 +1,14 @@
 package import CQL
 package import DataModel
 
-/// Somebody who has logged in, with what he may do under one set of rules.
+/// An authenticated role and its permissions under one version of the access rules.
 package struct Actor: Sendable {
     package let role: String
     package let rules: AccessRules
-    /// The role and all that it is a member of.
+    /// The role and every role that it is a member of.
     package let roles: [String]
     package let isSuperuser: Bool
-    /// Whether this node asks for rights at all (`authorizer`).
+    /// Whether this node enforces permissions (`authorizer`).
     package let isChecked: Bool
 
     package init(_ role: String, _ rules: AccessRules, isChecked: Bool) {
@@ -19,9 +19,9 @@ package struct Actor: Sendable {
         self.isChecked = isChecked
     }
 
-    /// The same role under newer rules.
+    /// Returns the same role under newer rules.
     ///
-    /// - Throws: when the role has been dropped, even if another one has its name now.
+    /// - Throws: if the role has been dropped, even if a new role has the same name.
     func renewed(under newer: AccessRules) throws(CQLError) -> Actor {
         guard let current = newer.roles[role], current.madeEpoch == rules.roles[role]?.madeEpoch else {
             throw Actor.anonymous
@@ -29,7 +29,7 @@ package struct Actor: Sendable {
         return Actor(role, newer, isChecked: isChecked)
     }
 
-    /// Whether nothing is kept from him.
+    /// Whether the role passes every permission check.
     package var isUnlimited: Bool { isSuperuser || !isChecked }
 
     package func permissions(on resource: AccessResource) -> PermissionSet {
@@ -41,36 +41,36 @@ package struct Actor: Sendable {
         return permissions
     }
 
-    /// Refuses what he has no right to.
+    /// Throws `unauthorized` unless the role has the permission.
     package func require(_ permission: Permission, on resource: AccessResource) throws(CQLError) {
         guard !permissions(on: resource).contains(permission.set) else { return }
         throw .unauthorized(
             message: "User \(role) has no \(permission.rawValue) permission on \(resource) or any of its parents")
     }
 
-    /// The same for what concerns roles. Where rights are asked for nowhere, superusers alone may do it: others could make
-    /// themselves rights for later.
+    /// Checks a permission for role management. Without an authorizer only superusers pass, because other roles could
+    /// grant themselves permissions that take effect once one is enabled.
     func requireForRoles(_ permission: Permission, on resource: AccessResource) throws(CQLError) {
         if isSuperuser || isChecked && permissions(on: resource).contains(permission.set) { return }
         throw .unauthorized(
             message: "User \(role) does not have sufficient privileges to perform the requested operation")
     }
 
-    /// The error for whoever has not logged in and must have.
+    /// The error for a client that must authenticate and has not.
     package static let anonymous = CQLError.unauthorized(
         message: "You have to be logged in and not anonymous to perform this request")
 }
 
-/// An `Actor` whose requests come to one shard.
+/// An `Actor` on one shard, with a cache of its recent permission checks.
 ///
-/// Confined to the shard's loop, and `Sendable` for that reason alone: it remembers what it was asked last.
+/// `Sendable` only because it is confined to the shard's event loop.
 package final class Login: @unchecked Sendable {
     package let actor: Actor
     private let isUnlimited: Bool
     private var lastTable: CompiledTable?
     private var lastPermissions: PermissionSet = []
-    /// Statements of the hot path that are permitted, by their identities. They are held too: no other one can have the
-    /// identity of one that is there.
+    /// The identities of hot-path statements that are known to be permitted. `held` retains the statements, so that no
+    /// other object can reuse a cached identity.
     private var permitted = InlineArray<8, ObjectIdentifier?>(repeating: nil)
     private var held: [PreparedStatement?] = Array(repeating: nil, count: 8)
 
@@ -79,11 +79,11 @@ package final class Login: @unchecked Sendable {
         self.isUnlimited = actor.isUnlimited
     }
 
-    /// Whether he has the rights that a statement takes on the hot path. Hot: once for each request.
+    /// Returns whether the role has the permissions for a hot-path statement. Hot: runs once per request.
     @inline(__always)
     package func permits(_ statement: PreparedStatement) -> Bool {
         let identity = ObjectIdentifier(statement)
-        // Objects lie some sixteen bytes apart at least, and statements are large.
+        // Objects are at least 16 bytes apart, and statements are large.
         let slot = Int(truncatingIfNeeded: UInt(bitPattern: identity) >> 7 & 7)
         return permitted[slot] == identity || look(at: statement, slot)
     }
@@ -96,7 +96,6 @@ package final class Login: @unchecked Sendable {
         return true
     }
 
-    /// Whether he has rights to a table.
     package func permits(_ needed: PermissionSet, on table: CompiledTable) -> Bool {
         if isUnlimited { return true }
         if table === lastTable { return lastPermissions.isSuperset(of: needed) }
@@ -110,7 +109,7 @@ package final class Login: @unchecked Sendable {
         return lastPermissions.isSuperset(of: needed)
     }
 
-    /// Refuses a statement that he has no right to.
+    /// Throws unless the role has all permissions that the statement requires.
     package func check(_ statement: PreparedStatement, keyspace: String?, _ schema: Schema) throws(CQLError) {
         if isUnlimited { return }
         switch statement.plan {
@@ -130,14 +129,14 @@ package final class Login: @unchecked Sendable {
             for need in AccessNeed.of(change, keyspace, schema) {
                 try actor.require(need.permission, on: need.resource)
             }
-        case .cancel: break  // depends on whose statement it is
+        case .cancel: break  // depends on who owns the statement
         case .backup: break  // `BackupRights` also applies where there is no authorizer
         case .access, .use, .describe, .nothing: break
         }
         for function in statement.functions.called { try actor.require(.execute, on: function.resource) }
     }
 
-    /// Refuses a write that he has no right to. One with conditions tells what is there.
+    /// Checks a write. A conditional write reveals stored values, so it also requires SELECT.
     private func check(_ plan: ModificationPlan) throws(CQLError) {
         // As in Cassandra, a write to a table with views counts as a read too.
         try require(
@@ -157,7 +156,8 @@ extension CompiledTable {
 }
 
 extension SystemKeyspaceNames {
-    /// What every driver reads when it connects, and so everybody may; and the views that check permissions themselves.
+    /// Returns whether every role may read a table: those that drivers need, and those that check permissions
+    /// themselves.
     static func isReadable(_ keyspace: String, _ table: String) -> Bool {
         switch keyspace {
         case schema, virtualSchema: true

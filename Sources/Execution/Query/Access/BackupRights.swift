@@ -7,7 +7,7 @@ package import DataModel
 package struct BackupRights: Sendable {
     private let actor: Actor?
 
-    /// - Parameter actor: nil where clients do not log in.
+    /// - Parameter actor: nil if authentication is disabled.
     package init(_ actor: Actor?) {
         self.actor = actor
     }
@@ -20,7 +20,7 @@ package struct BackupRights: Sendable {
         try actor.require(permission, on: Self.resource(scope))
     }
 
-    /// Whether the jobs and schedules of a scope are listed.
+    /// Returns whether the role may list the jobs and schedules of a scope.
     package func sees(_ scope: BackupStatement.Scope?) -> Bool {
         actor?.permissions(on: Self.resource(scope)).isDisjoint(with: [.backup, .restore]) != true
     }

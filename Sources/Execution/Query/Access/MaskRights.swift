@@ -3,25 +3,24 @@ import DataModel
 
 /// How much a client may see of masked columns.
 package enum MaskRights: Sendable {
-    /// Their values: who has UNMASK, and everybody where nobody is asked for a name.
+    /// Unmasked values. The role has UNMASK, or authentication is disabled.
     case clear
-    /// Masks; but conditions may be about the values: who has SELECT_MASKED.
+    /// Masked values, but conditions may use the unmasked ones. The role has SELECT_MASKED.
     case filtering
-    /// Masks alone.
+    /// Masked values only.
     case masked
 }
 
 extension RequestContext {
-    /// What the client of a request may see of the masked columns of a table.
     func maskRights(on table: CompiledTable) -> MaskRights {
         guard table.hasMasks, let actor = login?.actor else { return .clear }
         let permissions: PermissionSet = actor.permissions(on: table.accessResource)
         return permissions.contains(.unmask) ? .clear : permissions.contains(.selectMasked) ? .filtering : .masked
     }
 
-    /// The form of a SELECT that shows its client what the client may see.
+    /// Returns the variant of a SELECT that masks what the client may not see.
     ///
-    /// - Throws: a refusal when its conditions would tell the client more.
+    /// - Throws: `unauthorized` if its restrictions would reveal masked values.
     func visible(_ plan: SelectPlan) throws(CQLError) -> SelectPlan {
         let rights: MaskRights = maskRights(on: plan.table)
         if rights == .clear { return plan }
@@ -29,9 +28,9 @@ extension RequestContext {
         return plan.masked ?? plan
     }
 
-    /// The form of statements with IF whose answer shows their client what the client may see.
+    /// Returns conditional writes whose result masks what the client may not see.
     ///
-    /// - Throws: a refusal when the answer would tell the client more by itself: whether a comparison holds.
+    /// - Throws: `unauthorized` if the outcome of a condition would reveal a masked value.
     func visible(_ work: PartitionWork) throws(CQLError) -> PartitionWork {
         let rights: MaskRights = maskRights(on: work.table)
         if rights == .clear { return work }
@@ -61,7 +60,7 @@ extension RequestContext {
 }
 
 extension Restrictions {
-    /// The columns of a table that are restricted, in their order, each once.
+    /// Returns the restricted columns in table order, without duplicates.
     func columns(of table: CompiledTable) -> [CompiledColumn] {
         var restricted: [CompiledColumn] = filters.map(\.column)
         if namesPartitions || hasTokenRange { restricted += table.partitionKey }
@@ -75,7 +74,7 @@ extension Restrictions {
 }
 
 extension CompiledSelector {
-    /// The same for those who see masks instead of values.
+    /// This selector with column masks applied.
     var masked: CompiledSelector {
         switch self {
         case .column(let column): column.mask.map { .call($0, [self]) } ?? self

@@ -2,7 +2,7 @@ import CQL
 import Cluster
 import DataModel
 
-/// GRANT and REVOKE of rights.
+/// GRANT and REVOKE of permissions.
 extension RoleChangeApplier {
     mutating func grant(_ statement: PermissionStatement) throws(CQLError) {
         let (resource, permissions) = try checked(statement, isRevoking: false)
@@ -31,7 +31,7 @@ extension RoleChangeApplier {
         permissions.permissions.map(\.rawValue).joined(separator: ", ")
     }
 
-    /// What the statement is about and the rights that there are to it, once it is clear that its giver has them too.
+    /// Returns the statement's resource and applicable permissions, after checking that the grantor holds them too.
     private func checked(_ statement: PermissionStatement, isRevoking: Bool) throws(CQLError) -> (
         AccessResource, PermissionSet
     ) {
@@ -92,7 +92,7 @@ extension AccessResource {
 
 extension Resource {
     /// - Parameters:
-    ///   - session: the keyspace of the session, for a table that names none.
+    ///   - session: the keyspace of the session, for an unqualified table name.
     ///   - schema: resolves the argument types of a function.
     func accessResource(keyspace session: String?, in schema: Schema = Schema()) throws(CQLError) -> AccessResource {
         switch self {

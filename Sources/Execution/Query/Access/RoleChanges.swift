@@ -5,12 +5,12 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// Has changes of roles and rights decided by the cluster.
+/// Commits changes of roles and permissions through the metadata log.
 ///
 ///     statement ─▶ password hashed ─▶ RoleTransition of the newest metadata ─▶ metadata log ─▶ every node's sessions
 ///
-/// When the client hears without a warning that somebody may do less, every node of the cluster goes by the new rules. That
-/// somebody may do more is known at once to the nodes that can be reached.
+/// If a change that removes access succeeds without a warning, every node enforces the new rules. A change that adds
+/// access takes effect immediately on the reachable nodes.
 package final class RoleChanges: Sendable {
     private let log: MetadataLog
     private let host: Host
@@ -25,7 +25,7 @@ package final class RoleChanges: Sendable {
         self.liveness = liveness
     }
 
-    /// Carries out a statement that changes roles or rights.
+    /// Executes a statement that changes roles or permissions.
     package func apply(_ statement: Statement, by actor: Actor, keyspace: String?) async throws -> QueryResult {
         var secret: Secret = try secret(of: statement)
         if seemsToNeedHash(secret, statement, by: actor, keyspace: keyspace) { try await secret.work(on: host) }
@@ -38,7 +38,7 @@ package final class RoleChanges: Sendable {
         }
         var warnings: [String] = transition.warnings
         if transition.isRestricting, let warning = try await warning(of: decided) { warnings.append(warning) }
-        // A role that was there already has kept its password.
+        // A role that already existed has kept its password.
         guard let generated = secret.generated, let hash = secret.hash,
             transition.rules.roles.values.contains(where: { $0.passwordHash == hash })
         else { return QueryResult(.void, warnings: warnings) }
@@ -48,7 +48,7 @@ package final class RoleChanges: Sendable {
             .rows(QueryRows(columns: [column], rows: [[Array(generated.utf8)]])), warnings: warnings)
     }
 
-    /// The newest metadata take the hash of a password that nobody has worked out, since what this node knew did not.
+    /// The newest metadata needs a password hash, which was skipped because the local metadata did not need it.
     private struct HashNeeded: Error {}
 
     private func decide(
@@ -86,7 +86,7 @@ package final class RoleChanges: Sendable {
                 + "formats \(Formats.roles): see nodetool upgrade")
     }
 
-    /// What has to be said of nodes that may still go by the rules before; nil when there is none.
+    /// Returns a warning about nodes that may still enforce the old rules, or nil if there are none.
     private func warning(of decided: ClusterMetadata) async throws -> String? {
         guard let names = try await log.nodesWithout(decided, liveness) else { return nil }
         return
@@ -96,17 +96,17 @@ package final class RoleChanges: Sendable {
 
     // MARK: Passwords
 
-    /// The password of a statement, and what is kept of it.
+    /// The password of a statement and its hash.
     private struct Secret: Sendable {
         var password: [UInt8]?
-        /// The password, where the server has made it up.
+        /// The password, if the server generated it.
         var generated: String?
         var hash: String?
 
-        /// Whether the hash has not been worked out.
+        /// Whether the hash has yet to be computed.
         var isOpen: Bool { password != nil && hash == nil }
 
-        /// Something that no role has, in place of a hash that has not been worked out.
+        /// The hash or, until it is computed, a placeholder that matches no role's hash.
         var hashOrMark: String? { isOpen ? "" : hash }
 
         mutating func work(on host: Host) async throws(CQLError) {
@@ -139,8 +139,8 @@ package final class RoleChanges: Sendable {
         return secret
     }
 
-    /// Whether the statement changes something, as far as this node knows: whoever may not give it does not have the
-    /// server work for it.
+    /// Returns whether the statement would change the local metadata. This keeps an unauthorized client from making the
+    /// server compute hashes.
     private func seemsToNeedHash(
         _ secret: Secret, _ statement: Statement, by actor: Actor, keyspace: String?
     ) -> Bool {
@@ -160,9 +160,9 @@ package final class RoleChanges: Sendable {
         }
     }
 
-    /// The hash of a new password.
+    /// Hashes a new password.
     ///
-    /// - Throws: a sentence when it cannot be one.
+    /// - Throws: if the password is invalid.
     package static func hash(_ password: [UInt8], on host: Host) async throws(CQLError) -> String {
         try check(password)
         let setting: String = PasswordHash.setting(from: host.entropy)
@@ -173,14 +173,14 @@ package final class RoleChanges: Sendable {
     }
 }
 
-/// Passwords that nobody has to think of.
+/// Generates random passwords.
 package enum GeneratedPassword {
-    /// Without those that are taken for another one.
+    /// Omits characters that are easily confused.
     private static let alphabet: [UInt8] = Array("abcdefghijkmnopqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789".utf8)
 
     private static let byteCount = 24
 
-    /// Whether a text can be one, and has not been cut off.
+    /// Returns whether the text is a well-formed, untruncated generated password.
     package static func isOne(_ text: String) -> Bool {
         text.utf8.count == byteCount && text.utf8.allSatisfy(alphabet.contains)
     }

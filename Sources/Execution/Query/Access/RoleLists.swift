@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// LIST of roles, users and rights.
+/// Executes the LIST statements for roles, users and permissions.
 struct RoleLists {
     let actor: Actor
     let schema: Schema
@@ -10,7 +10,7 @@ struct RoleLists {
 
     private var rules: AccessRules { actor.rules }
 
-    /// The rows of a statement that lists; nil for every other statement.
+    /// Returns the result of a LIST statement, or nil for any other statement.
     func answer(to statement: Statement) throws(CQLError) -> QueryResult? {
         switch statement {
         case .listRoles(let list):
@@ -27,7 +27,7 @@ struct RoleLists {
         names.map { ColumnSpecification(keyspace: SystemKeyspaceNames.auth, table: "roles", name: $0.0, type: $0.1) }
     }
 
-    /// The roles that somebody may see: all, or those that he has.
+    /// Returns the roles to list. A client without DESCRIBE on all roles sees only the roles granted to it.
     private func visible(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
         if let member, rules.roles[member] == nil { throw .invalid(message: "<role \(member)> doesn't exist") }
         let seesAll: Bool =

@@ -2,17 +2,17 @@ package import CQL
 package import Cluster
 package import DataModel
 
-/// What a statement about roles and rights makes of the cluster's metadata, and who may give it.
+/// The effect of a role or permission statement on the cluster metadata, including its authorization.
 ///
-/// A pure value, as `SchemaTransition` is: whoever applied the statement has the metadata decided.
+/// A pure value, like `SchemaTransition`: the caller commits the new metadata.
 package struct RoleTransition: Sendable {
-    /// What a statement depends on besides itself and the metadata.
+    /// The inputs of a transition other than the statement and the metadata.
     package struct Context: Sendable {
-        /// Who gives it.
+        /// The role that issues the statement.
         package var actor: Actor
         /// The keyspace of the session.
         package var keyspace: String?
-        /// Of the password that the statement has; nil when it has none.
+        /// The hash of the statement's password, or nil if it has none.
         package var passwordHash: String?
 
         package init(actor: Actor, keyspace: String? = nil, passwordHash: String? = nil) {
@@ -22,19 +22,19 @@ package struct RoleTransition: Sendable {
         }
     }
 
-    /// The next rules; those that were given when nothing changes.
+    /// The new rules. They equal the old rules if nothing changes.
     package var rules: AccessRules
     package var warnings: [String] = []
-    /// Whether somebody may do less afterwards: then it matters that all nodes know.
+    /// Whether the change removes access, in which case all nodes need to learn of it.
     package var isRestricting = false
 
     init(_ rules: AccessRules) {
         self.rules = rules
     }
 
-    /// Applies a statement that changes roles, rights or identities; nil for every other statement.
+    /// Applies a statement that changes roles, permissions or identities. Returns nil for any other statement.
     ///
-    /// - Throws: the error for the client, with Cassandra's code and words.
+    /// - Throws: the error for the client, with Cassandra's code and message.
     package static func applying(
         _ statement: Statement, to metadata: ClusterMetadata, _ context: Context
     ) throws(CQLError) -> RoleTransition? {
@@ -52,13 +52,13 @@ package struct RoleTransition: Sendable {
         case .revokePermissions(let revoke): try applier.revoke(revoke)
         default: return nil
         }
-        // After the checks of permissions, so that the refusal reveals no name to others.
+        // This follows the permission checks, so that the error reveals no name to unauthorized clients.
         try applier.checkSpellings(in: statement)
         return applier.outcome
     }
 }
 
-/// Computes what a statement makes of the rules.
+/// Applies one statement to the access rules.
 struct RoleChangeApplier {
     let metadata: ClusterMetadata
     let context: RoleTransition.Context
@@ -75,9 +75,9 @@ struct RoleChangeApplier {
     var actor: Actor { context.actor }
     var rules: AccessRules { metadata.access }
 
-    /// Refuses a name that is canonically equivalent to an existing one but has other code points.
+    /// Rejects a name that is canonically equivalent to an existing one but has different code points.
     ///
-    /// The rules cannot hold both, and the statement would change the role or identity that it does not name.
+    /// The rules cannot hold both, and the statement would change a role or identity that it does not name.
     func checkSpellings(in statement: Statement) throws(CQLError) {
         var roles: [String] = []
         var identity: String?
@@ -156,7 +156,7 @@ struct RoleChangeApplier {
         if actor.isSuperuser { return }
         guard name == actor.role else {
             try actor.requireForRoles(.alter, on: .role(name))
-            // With its password he would be a superuser.
+            // Setting a superuser's password would give the caller superuser access.
             if rules.isSuperuser(name) {
                 throw .unauthorized(message: "Only superusers can alter a role with superuser status")
             }
@@ -227,7 +227,7 @@ struct RoleChangeApplier {
         let (name, member) = (statement.role, statement.member)
         try actor.requireForRoles(.authorize, on: .role(name))
         try checkExist([name, member])
-        // Whoever may give it away could take it.
+        // A role that may grant it could grant it to itself.
         if rules.isSuperuser(name), !actor.isSuperuser {
             throw .unauthorized(message: "Only superusers can grant a role with superuser status")
         }
@@ -256,7 +256,7 @@ struct RoleChangeApplier {
 
     // MARK: Identities
 
-    /// The longest name in a certificate that is bound to a role, in bytes.
+    /// The maximum length of a certificate identity that is bound to a role.
     private static let maximumIdentityByteCount = 900
 
     mutating func add(_ statement: AddIdentityStatement) throws(CQLError) {
@@ -295,7 +295,7 @@ struct RoleChangeApplier {
 }
 
 extension RoleOption {
-    /// Whether anybody may change it of himself.
+    /// Whether the option sets the password, which every role may change for itself.
     var isPassword: Bool {
         switch self {
         case .password, .hashedPassword, .generatedPassword: true

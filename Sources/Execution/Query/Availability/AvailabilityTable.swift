@@ -5,7 +5,7 @@ import DataModel
 import Environment
 import Storage
 
-/// `system_views.availability`: for the statement in the partition key, which consistency levels have enough replicas now.
+/// `system_views.availability`: the consistency levels with enough replicas for the statement in the partition key.
 ///
 /// The statement is planned with the reader's permissions and never executed.
 enum AvailabilityTable {
@@ -20,7 +20,7 @@ enum AvailabilityTable {
 
     private static let pingTimeout: Duration = .seconds(1)
 
-    /// A scan of the table names no statement, and has no rows.
+    /// A full scan names no statement, so it returns no rows.
     static func rows(
         _ commands: [ReadCommand], _ context: RequestContext, on executor: ShardExecutor
     ) async throws -> [LiveViews.Row] {

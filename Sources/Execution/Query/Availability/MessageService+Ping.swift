@@ -2,7 +2,7 @@ package import Cluster
 package import Environment
 
 extension MessageService {
-    /// The nodes that do not answer a ping in time. The failure detector takes seconds to notice a stalled node.
+    /// Returns the nodes that do not answer a ping in time. The failure detector needs seconds to notice a stall.
     package func silentNodes(among nodes: [NodeID], within timeout: Duration, _ host: Host) async -> Set<NodeID> {
         let pings: [LoopWork<Void, any Error>] = nodes.map { node in
             LoopWork("ping", on: host.loops[0], of: host) {
@@ -14,7 +14,7 @@ extension MessageService {
             do {
                 try await ping.value()
             } catch MessageFailure.refused {
-                // A ping without a heartbeat is refused, which is an answer too.
+                // A ping without a heartbeat is rejected, which still counts as a response.
             } catch { silent.insert(node) }
         }
         return silent

@@ -16,11 +16,11 @@ struct ReplicaAvailability {
 
     private let demand: ReplicaDemand
     private let view: ClusterView
-    /// The other nodes that may be chosen to store the batch log.
+    /// The peers that may be chosen to store the batch log.
     private let batchLogNodes: [NodeID]
-    /// All other nodes that the statement may contact.
+    /// All peers that the statement may contact.
     private let peers: [NodeID]
-    /// The nodes that are believed to be up, and have not answered a ping.
+    /// The nodes that are marked up but have not answered a ping.
     var silent: Set<NodeID> = []
 
     init(_ demand: ReplicaDemand, _ view: ClusterView) {
@@ -34,7 +34,7 @@ struct ReplicaAvailability {
 
     var livePeers: [NodeID] { peers.filter { view.liveness.isAlive($0) } }
 
-    /// One row for each level. Its counts are those of the replica set, or datacenter, with the fewest to spare.
+    /// Returns one row per level, with the counts of the replica set or datacenter that has the fewest spare replicas.
     func rows(statement: String) -> [LiveViews.Row] {
         let common: LiveViews.Row = [
             "statement": .text(statement), "conditional": .boolean(demand.isConditional),
@@ -76,7 +76,7 @@ struct ReplicaAvailability {
         }
     }
 
-    /// Whether the level is available, or nil where that cannot be known; and any reason other than the replica count.
+    /// Returns whether the level is available (nil if unknown), and any reason other than the replica count.
     private func verdict(_ level: Consistency, hasReplicas: Bool) -> (Bool?, String?) {
         guard hasReplicas else {
             return level == .any ? (nil, "ANY succeeds only if the coordinator can store a hint.") : (false, nil)
@@ -94,7 +94,7 @@ struct ReplicaAvailability {
         return (true, nil)
     }
 
-    /// Addresses, with the datacenter where it is not the coordinator's.
+    /// Formats the nodes' addresses, adding the datacenter for remote nodes.
     private func names(_ nodes: [NodeID]) -> ViewValue {
         let texts: [String] = nodes.map { node in
             guard let member = view.topology.member(node) else { return "\(node)" }

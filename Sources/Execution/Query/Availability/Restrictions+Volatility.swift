@@ -1,5 +1,5 @@
 extension Restrictions {
-    /// Whether each execution may name other partitions, as with `uuid()` or `now()` in the partition key.
+    /// Whether executions may select different partitions, as with `uuid()` or `now()` in the partition key.
     var hasVolatilePartitions: Bool {
         var expressions: [Expression] = (tokenLower?.values ?? []) + (tokenUpper?.values ?? [])
         for restriction in partitionKey {
@@ -11,7 +11,7 @@ extension Restrictions {
         return expressions.contains(where: \.isVolatile)
     }
 
-    /// Whether evaluating it twice may name other partitions or rows.
+    /// Whether two evaluations may select different partitions or rows.
     var hasVolatileKeys: Bool {
         var isVolatile: Bool = false
         _ = mappingKeys { value in

@@ -3,9 +3,9 @@ package import Coordination
 package import DataModel
 package import Primitives
 
-/// The schema at one epoch with its tables compiled: what statements are planned against.
+/// The schema at one epoch, with compiled tables. Statements are planned against it.
 ///
-/// Immutable. A change of the schema makes the next one, and every shard is given it before the client hears of it.
+/// Immutable. A schema change creates a new catalog, which every shard receives before the client gets a response.
 package final class Catalog: Sendable {
     package let schema: Schema
     let functions: FunctionCatalog
@@ -54,9 +54,9 @@ package final class Catalog: Sendable {
 
     package var epoch: UInt64 { schema.epoch }
 
-    /// The table that a statement names.
+    /// Resolves the table name of a statement.
     ///
-    /// - Throws: Cassandra's errors for a name without keyspace, and for what does not exist.
+    /// - Throws: Cassandra's errors for a missing keyspace name, and for an unknown keyspace or table.
     package func table(
         keyspace: String?, name: String, session sessionKeyspace: String?
     ) throws(CQLError) -> CompiledTable {
@@ -75,7 +75,7 @@ package final class Catalog: Sendable {
 
     package func table(_ keyspace: String, _ name: String) -> CompiledTable? { tables[keyspace]?[name] }
 
-    /// How each stored table is replicated, by its id.
+    /// The replication of each stored table, by table ID.
     package var replications: [UUID: TableReplication] {
         var found: [UUID: TableReplication] = [:]
         for inside in tables.values {

@@ -5,29 +5,29 @@ import Primitives
 import Storage
 import Synchronization
 
-/// A column, with what the paths that handle its values need to know, worked out once.
+/// A column definition with precomputed properties for validating and encoding its values.
 public final class CompiledColumn: Sendable {
     public let definition: ColumnDefinition
     public let validator: ValueValidator
     public let form: ComparableForm
-    /// For multi-cell columns: the order of its elements' paths (set elements, map keys); for others its own.
+    /// Orders the cell paths (set elements, map keys) of a multi-cell column. Equals `form` for other columns.
     public let elementForm: ComparableForm
     public let isMultiCell: Bool
-    /// Whether stored values can have sets or maps in them that are not in order: an earlier release kept them so.
+    /// Whether stored values may contain unsorted sets or maps, which an earlier release wrote.
     let mayBeUnordered: Bool
-    /// The place among the table's static columns, or among its regular ones; for key columns, their position.
+    /// The index among the table's static or regular columns. For a key column, its position in the key.
     public let slot: Int
-    /// Cells up to this timestamp went when the column was dropped; it has come back since.
+    /// For a column that was dropped and added again, cells up to this timestamp are deleted.
     let droppedAt: Int64
-    /// What those see of its values who see masks; nil for what everybody sees.
+    /// The masking function, or nil if the column is not masked.
     let mask: ScalarFunction?
-    /// How its index tells which vectors are near; nil without one.
+    /// The similarity function of its vector index, or nil without one.
     let similarity: VectorSimilarity?
-    /// The bytes that its full-text index analyses; nil without one.
+    /// The maximum number of bytes that its full-text index analyzes, or nil without one.
     let textByteLimit: Int?
     /// Why this node cannot use its full-text index; nil if it can, or without one.
     let textIndexFailure: CQLError?
-    /// The regular expressions of its conditions.
+    /// The compiled regular expressions of its CHECK constraints.
     let patterns: [[UInt8]: CheckPattern]
     /// Whether it is the only clustering column of a dense table, whose values must not be empty.
     let refusesEmptyKey: Bool
@@ -66,14 +66,14 @@ public final class CompiledColumn: Sendable {
     package var name: String { definition.name }
     package var type: CQLType { definition.type }
     package var kind: ColumnKind { definition.kind }
-    /// Whether its elements are cells whose paths have decimals in them.
+    /// Whether it is a multi-cell column whose cell paths contain decimals.
     var hasDecimalPaths: Bool {
         isMultiCell && (type.kind == .set || type.kind == .map) && elementForm.hasDecimals
     }
     package var isPrimaryKey: Bool { kind == .partitionKey || kind == .clustering }
 }
 
-/// A table as plans see it: immutable, shared by all shards, made again when the table's definition changes.
+/// A table as plans see it. It is immutable, shared by all shards, and recompiled when its definition changes.
 public final class CompiledTable: Sendable {
     public let definition: TableDefinition
     public let partitionKey: [CompiledColumn]
@@ -85,20 +85,19 @@ public final class CompiledTable: Sendable {
     package let isCounter: Bool
     let isCompact: Bool
     let transactionalMode: TransactionalMode
-    /// Whether it has masked columns.
     let hasMasks: Bool
-    /// Whether values of some column have to be of a kind.
+    /// Whether any column has a CHECK constraint.
     let hasChecks: Bool
-    /// Whether rows keep keys as they were written beside the keys themselves, which do not keep the scale of decimals.
+    /// Whether rows also store keys as they were written, because the key encoding loses the scale of decimals.
     let keepsWrittenKeys: Bool
-    /// Set for tables whose rows are made up on reading.
+    /// Whether it is a virtual table, whose rows are computed on each read.
     package let isComputed: Bool
     package let replicas: ReplicaCounts
     /// The replication map of its keyspace.
     package let replication: [String: String]
-    /// The same for those who know no more than the table's id.
+    /// The replication settings for code that knows only the table ID.
     package let tableReplication: TableReplication
-    /// What its options say of reads from several replicas.
+    /// The `speculative_retry` and `read_repair` options.
     package let readPolicy: ReadPolicy
     let indexes: [CompiledIndex]
     let views: TableViews
@@ -106,7 +105,7 @@ public final class CompiledTable: Sendable {
     let hasChangeImages: Bool
     private let heldVerdict = Mutex<ResultMetadata?>(nil)
     private let byName: [String: CompiledColumn]
-    /// For each column id its place among the regular (or static) columns; −1 for dropped columns and ids never given.
+    /// Maps a column ID to its index among the regular (or static) columns, or to -1 if the ID is dropped or unused.
     public let regularSlots: [Int]
     public let staticSlots: [Int]
 
@@ -168,7 +167,7 @@ public final class CompiledTable: Sendable {
         }
     }
 
-    /// The one column with which a conditional write says whether it was applied; encoded when the first one does.
+    /// The result metadata that has only the `[applied]` column. It is encoded on first use.
     var verdict: ResultMetadata {
         heldVerdict.withLock { held in
             let verdict = held ?? ResultMetadata(columns: [specification(named: "[applied]", type: .boolean)])
@@ -184,9 +183,9 @@ public final class CompiledTable: Sendable {
         byName[name].flatMap { $0.name.isExactly(name) ? $0 : nil }
     }
 
-    /// The column of that name.
+    /// Returns the column with the given name.
     ///
-    /// - Throws: Cassandra's error for a column that is not there.
+    /// - Throws: Cassandra's error for an undefined column.
     package func required(_ name: String) throws(CQLError) -> CompiledColumn {
         guard let column = column(name) else {
             let table: String = [keyspace, self.name].map { CQLIdentifier.quotedIfNeeded($0) }.joined(separator: ".")

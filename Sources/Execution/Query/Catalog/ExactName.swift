@@ -1,4 +1,4 @@
-/// Swift's strings are equal when they are canonically equivalent. The names in a statement are their bytes.
+/// Compares names byte by byte, as CQL does. Swift's `==` also accepts canonically equivalent strings.
 extension String {
     func isExactly(_ other: String) -> Bool { utf8.elementsEqual(other.utf8) }
 }

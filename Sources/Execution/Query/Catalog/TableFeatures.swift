@@ -1,8 +1,8 @@
 import Coordination
 import DataModel
 
-/// What a table uses beyond plain columns. The hot path lists the features that it implements and takes no table that has
-/// another one, so a new feature goes the general way until it is added to a list.
+/// The features that a table uses beyond plain columns. The hot path lists the features that it supports and declines
+/// any table that uses another, so a new feature takes the general path until it is added to a list.
 struct TableFeatures: OptionSet, Sendable {
     let rawValue: UInt16
 
@@ -15,7 +15,7 @@ struct TableFeatures: OptionSet, Sendable {
     static let writtenKeys = TableFeatures(rawValue: 1 << 5)
     /// Rows are computed when they are read.
     static let computed = TableFeatures(rawValue: 1 << 6)
-    /// An entry of the option `extensions` that the hot path does not know.
+    /// The `extensions` option has an entry that the hot path does not know.
     static let otherExtensions = TableFeatures(rawValue: 1 << 7)
     /// Writes must be checked against the key length of materialized views.
     static let viewKeys: TableFeatures = TableFeatures(rawValue: 1 << 10)
@@ -25,17 +25,17 @@ struct TableFeatures: OptionSet, Sendable {
     static let changeImages: TableFeatures = TableFeatures(rawValue: 1 << 12)
     /// Statements must apply `CompiledTable.level`.
     static let consumers: TableFeatures = TableFeatures(rawValue: 1 << 13)
-    /// By `transactional_mode`.
+    /// Set by `transactional_mode`.
     static let serialWrites: TableFeatures = TableFeatures(rawValue: 1 << 14)
     static let serialReads: TableFeatures = TableFeatures(rawValue: 1 << 15)
 
-    /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
+    /// Plans also exclude individual statements, such as those that name a static column or an indexed vector.
     static let hotWrites: TableFeatures = [.counters, .staticColumns, .masks, .indexes]
     static let hotReads: TableFeatures = [
         .counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys, .viewKeys, .changeImages, .serialWrites,
     ]
 
-    /// Extensions that concern only storage, or that plans have taken into account, such as compact storage.
+    /// Extensions that affect only storage, or that plans already account for, such as compact storage.
     private static let storageExtensions: Set<String> = TableOptions.hiddenExtensionNames.union([
         TableOptions.tombstoneGCName
     ])

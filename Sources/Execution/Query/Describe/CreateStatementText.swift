@@ -2,13 +2,13 @@ import Coordination
 package import DataModel
 import Storage
 
-/// The statements that would make parts of a schema again, as DESCRIBE shows them.
+/// Generates the CREATE statements that DESCRIBE prints.
 ///
-/// They are Cassandra 5.0's to the character: the order and the spelling of the options, the blanks and the quotes.
-/// Tools compare them.
+/// The text matches Cassandra 5.0 exactly, including option order, spelling, spaces and quotes, because tools compare
+/// it.
 package enum CreateStatementText {
     private static let locatorPackage = "org.apache.cassandra.locator."
-    /// What precedes the statements of a compact table, which Cassandra puts in a comment.
+    /// The end of the warning before a compact table's statements, which Cassandra wraps in a comment.
     package static let compactTableWarningEnd: String = "(this should not be used to reproduce this schema)\n\n"
 
     package static func keyspace(_ keyspace: KeyspaceDefinition) -> String {
@@ -24,7 +24,7 @@ package enum CreateStatementText {
         for key in replication.keys.sorted() where key != "class" {
             options += ", \(StatementText.quoted(key)): \(StatementText.quoted(replication[key] ?? ""))"
         }
-        // Both blanks before AND are there in the original.
+        // Cassandra also prints two spaces before AND.
         return "CREATE KEYSPACE \(name) WITH replication = \(options)}  AND durable_writes = \(keyspace.durableWrites);"
     }
 
@@ -37,8 +37,8 @@ package enum CreateStatementText {
     }
 
     /// - Parameters:
-    ///   - isVirtual: whether the table can only be shown, inside a comment.
-    ///   - withInternals: whether the id and the columns that were dropped are shown too.
+    ///   - isVirtual: whether the table is virtual, so that its text is wrapped in a comment.
+    ///   - withInternals: whether to include the table ID and the dropped columns.
     package static func table(_ table: TableDefinition, isVirtual: Bool, withInternals: Bool) -> String {
         var builder = TableText(table: table, isVirtual: isVirtual, withInternals: withInternals)
         guard table.isCompact else { return builder.build() }
@@ -58,7 +58,7 @@ package enum CreateStatementText {
             + (options.isEmpty ? "" : " WITH OPTIONS = \(StatementText.map(options))") + ";"
     }
 
-    /// The ids of the columns that the statement lists: one that was dropped and came back is there as it was before.
+    /// Encodes the IDs of the listed columns. A dropped and re-added column appears with its old ID.
     private static func numbers(of table: TableDefinition) -> [UInt8] {
         var ids: [String: UInt16] = [:]
         for column in table.statics + table.regulars where !table.hidesColumn(column.name) {
@@ -66,17 +66,17 @@ package enum CreateStatementText {
         }
         for column in table.droppedColumns { ids[column.name] = column.id }
         let names: [String] = ids.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
-        // CREATE TABLE gives the next id to the hidden value column of a compact table.
+        // CREATE TABLE assigns the next ID to the hidden value column of a compact table.
         return ColumnNumbers.encode(
             names.compactMap { ids[$0] }, next: table.hiddenColumns.last?.id ?? table.nextColumnID)
     }
 
-    /// What makes a table again in a keyspace that may have nothing yet: its types, itself and its indexes. For snapshots.
+    /// Returns the statements that recreate a table with its types and indexes in an empty keyspace, for snapshots.
     package static func whole(_ table: TableDefinition) -> String {
         var table: TableDefinition = table
-        // Cells of the others have ids that no column has any more.
+        // The cells of the other dropped columns have IDs that no column uses any more.
         table.droppedColumns.removeAll { !$0.keepsLaterCells }
-        // Another column may have taken the name: a renamed key column, or one that release 1.0 added under a new id.
+        // Another column may have the name now: a renamed key column, or one that release 1.0 added under a new ID.
         table.droppedColumns = table.droppedColumns.filter { (table.column(named: $0.name)?.id ?? $0.id) == $0.id }
         table.options.extensions[ColumnNumbers.extensionName] = numbers(of: table)
         var types: [UserDefinedType] = []
@@ -92,7 +92,7 @@ package enum CreateStatementText {
     }
 }
 
-/// The text of one table.
+/// Builds the CREATE TABLE text of one table.
 private struct TableText {
     let table: TableDefinition
     let isVirtual: Bool
@@ -135,8 +135,8 @@ private struct TableText {
         return text.text
     }
 
-    /// With internals, a column that was dropped and came back is shown as it was before; the statements after the
-    /// table drop it and add it again.
+    /// With internals, a column that was dropped and added again appears with its old definition. The statements that
+    /// follow the table drop it and add it again.
     private mutating func appendColumns(isSingleKey: Bool) {
         let columns: [ColumnDefinition] = columnsInOrder
         let dropped: [DroppedColumn] = withInternals ? table.droppedColumns : []
@@ -153,7 +153,7 @@ private struct TableText {
         }
     }
 
-    /// The keys, the static columns, the regular ones; of either of these, those of one cell come first.
+    /// Key columns, then static columns, then regular columns. Single-cell columns precede multi-cell ones of a kind.
     private var columnsInOrder: [ColumnDefinition] {
         func sorted(_ columns: [ColumnDefinition]) -> [ColumnDefinition] {
             columns.filter { !$0.type.isMultiCell } + columns.filter(\.type.isMultiCell)
@@ -227,7 +227,7 @@ private struct TableText {
 }
 
 extension TableOptions {
-    /// Each option as `name = value`, in the order in which they are shown.
+    /// Each option as `name = value`, in DESCRIBE order.
     var statementTexts: [String] {
         let shownExtensions: [String] = extensions.keys.filter {
             $0 != TableOptions.tombstoneGCName && !TableOptions.hiddenExtensionNames.contains($0)

@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// Where the next page of a DESCRIBE starts, in the paging state that clients keep.
+/// The paging state of a DESCRIBE, which records where the next page starts.
 ///
-///     version of the schema (16) · number of the next row (8)
+///     schema version (16) · index of the next row (8)
 enum DescribePage {
     static func state(nextRow: Int, _ schema: Schema) -> [UInt8] {
         PagingState(
@@ -13,9 +13,9 @@ enum DescribePage {
         ).encoded
     }
 
-    /// The row that a page starts with.
+    /// Returns the index of the page's first row.
     ///
-    /// - Throws: when the state is no such state, and when the schema has changed since the page before.
+    /// - Throws: if the paging state is malformed, or the schema has changed since the previous page.
     static func firstRow(_ state: [UInt8]?, _ schema: Schema) throws(CQLError) -> Int {
         guard let state else { return 0 }
         let place: [UInt8]

@@ -1,14 +1,14 @@
 package import CQL
 package import DataModel
 
-/// What DESCRIBE CLUSTER says besides the schema.
+/// The cluster properties that DESCRIBE CLUSTER reports.
 package struct ClusterDescription: Sendable, Equatable {
     package var clusterName: String
-    /// With or without the package.
+    /// The class name, with or without its Java package.
     package var partitioner: String
-    /// With or without the package.
+    /// The class name, with or without its Java package.
     package var snitch: String
-    /// For the keyspace of the session: the end of each range of the ring, and the nodes that keep it.
+    /// The replicas of each token range, by end token, for the session's keyspace.
     package var rangeOwnership: [String: [String]]
 
     package init(
@@ -21,9 +21,9 @@ package struct ClusterDescription: Sendable, Equatable {
     }
 }
 
-/// The rows of a DESCRIBE statement. All of them; whoever sends them cuts them into pages.
+/// All rows of a DESCRIBE result. The caller splits them into pages.
 package struct DescribeResult: Equatable, Sendable {
-    /// The keyspace and table that the columns claim to come from.
+    /// The keyspace and table reported in the result metadata.
     package static let keyspace = "system"
     package static let table = "describe"
 
@@ -33,11 +33,11 @@ package struct DescribeResult: Equatable, Sendable {
     }
 
     package let columns: [Column]
-    /// Values in the native protocol's form.
+    /// Values in native protocol encoding.
     package let rows: [[[UInt8]]]
 }
 
-/// Answers DESCRIBE from a schema that holds the keyspaces of the system too.
+/// Executes DESCRIBE against a schema that includes the system keyspaces.
 package struct SchemaDescriber {
     private let schema: Schema
     private let sessionKeyspace: String?
@@ -49,12 +49,12 @@ package struct SchemaDescriber {
         self.cluster = cluster
     }
 
-    /// One thing in the schema.
+    /// One schema object.
     private struct Element {
         let keyspace: String
         let kind: String
         let name: String
-        /// Nil for lists, which show names alone.
+        /// The CREATE statement. Nil in listings, which show only names.
         let statement: String?
         /// Follows the name of a function or aggregate.
         var argumentList: String = ""
@@ -67,7 +67,7 @@ package struct SchemaDescriber {
         }
     }
 
-    /// - Throws: an invalid-request error that names what is not there.
+    /// - Throws: an invalid-request error that names the missing object.
     package func describe(_ statement: DescribeStatement) throws(CQLError) -> DescribeResult {
         let internals: Bool = statement.withInternals
         switch statement.target {
@@ -133,7 +133,7 @@ package struct SchemaDescriber {
         .invalid(message: "\(what) '\(name)' not found in '\(keyspace.name)'")
     }
 
-    /// A keyspace, or a table of the session's keyspace: whichever is there first.
+    /// Describes the keyspace with this name or, if there is none, the table or view.
     private func describeAnything(_ name: QualifiedName, withInternals: Bool) throws(CQLError) -> DescribeResult {
         if name.keyspace == nil, let keyspace = schema.keyspaces[name.name] {
             return elements(contents(of: keyspace, withInternals: withInternals))
@@ -199,7 +199,7 @@ package struct SchemaDescriber {
         return [element(table, in: keyspace, withInternals: withInternals)] + indexElements(of: table)
     }
 
-    /// The names of one kind of thing in the session's keyspace, or in all when there is none.
+    /// Lists the objects of one kind in the session's keyspace, or in all keyspaces if the session has none.
     private func listed(
         kind: String, _ names: (KeyspaceDefinition) -> [String]
     ) throws(CQLError) -> [Element] {
@@ -232,7 +232,7 @@ package struct SchemaDescriber {
         return elements(found)
     }
 
-    /// By name whatever the case; names that differ in nothing else keep a fixed order.
+    /// Sorts by name, ignoring case. Names that differ only in case are ordered by their bytes.
     private func sorted<Item>(_ items: [Item], by name: (Item) -> String) -> [Item] {
         items.sorted { left, right in
             let leftName: String = name(left)

@@ -1,6 +1,6 @@
 import CQL
 
-/// Builds the text of a CREATE statement: lines, indented by four blanks for each level.
+/// Builds the text of a CREATE statement, indented by four spaces per level.
 struct StatementText {
     private(set) var text = ""
     private var indentation = 0
@@ -23,12 +23,12 @@ struct StatementText {
 
     mutating func outdent() { indentation = max(0, indentation - 1) }
 
-    /// A string constant.
+    /// Formats a string literal.
     static func quoted(_ text: String) -> String {
         Identifier.stringLiteral(text)
     }
 
-    /// A map constant whose values are strings, in ascending order of keys.
+    /// Formats a map literal with string values, sorted by key.
     static func map(_ map: [String: String]) -> String {
         let entries: [String] = map.sorted { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) }
             .map { "\(quoted($0.key)): \(quoted($0.value))" }

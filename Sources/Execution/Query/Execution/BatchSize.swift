@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// How large a batch is: one that is too large is refused before any of it is written.
+/// Tracks the size of a batch, so that an oversized batch is rejected before any of it is written.
 struct BatchSize {
     private let limits: QueryLimits
     private var byteCount = 0
@@ -12,13 +12,13 @@ struct BatchSize {
         self.limits = limits
     }
 
-    /// Makes the mutation of a partition and counts it; a batch within one partition may have any size.
+    /// Encodes a partition's mutation and adds its size. A single-partition batch has no size limit.
     mutating func add(_ work: inout PartitionWork) throws {
         try work.encodeAhead()
         if let mutation = work.mutation {
             byteCount += mutation.count
         } else {
-            // What will be written is only known once the partition was read: the values tell enough.
+            // The mutation is not known until the partition is read, so estimate its size from the bound values.
             for step in work.steps where byteCount <= limits.batchFailByteCount {
                 byteCount += step.bindings.values.reduce(16) { $0 + ($1.bytes?.count ?? 0) }
             }

@@ -1,15 +1,15 @@
 import CQL
 
-/// What the client of a batch is warned of: batches that are large, or that gain nothing from being batches.
+/// Client warnings for batches that are large, or that gain nothing from batching.
 struct BatchWarnings {
     let kind: BatchStatement.Kind
     /// The table of each partition that the batch changed, in order.
     let tables: [CompiledTable]
-    /// The size of the batch's mutations together.
+    /// The total size of the batch's mutations.
     let byteCount: Int
     var limits = QueryLimits()
 
-    /// The warnings in Cassandra's words, which tools look for.
+    /// The warnings, with Cassandra's exact text because tools match on it.
     var texts: [String] {
         let isLarge: Bool = tables.count > 1 && byteCount > limits.batchWarnByteCount
         let isScattered: Bool = kind == .unlogged && tables.count > limits.unloggedBatchPartitionWarnCount
@@ -37,7 +37,7 @@ struct BatchWarnings {
         return tables.filter { seen.insert(ObjectIdentifier($0)).inserted }.map { $0.keyspace + "." + $0.name }
     }
 
-    /// A size with three digits behind the point, such as `5.000KiB`; whole bytes below that.
+    /// Formats a size with three decimal places, such as `5.000KiB`. Sizes below 1 KiB are whole bytes.
     static func size(_ byteCount: Int) -> String {
         let units: [(shift: Int, name: String)] = [(30, "GiB"), (20, "MiB"), (10, "KiB")]
         guard let unit = units.first(where: { byteCount >> $0.shift > 0 }) else { return "\(byteCount)B" }

@@ -4,13 +4,13 @@ import Primitives
 
 /// `writetime`, `maxwritetime` or `ttl` of a column or of a part of its value.
 ///
-/// The cells of a multi-cell column have times of their own; the parts of any other value have the time of its one cell.
+/// Each cell of a multi-cell column has its own time. All parts of any other value share the time of its single cell.
 package struct CellTimes: Sendable {
-    /// A step from a value into it.
+    /// A step from a value to one of its parts.
     package enum Step: Sendable {
-        /// The field's place, and its value.
+        /// The field's index, and the selector of its value.
         case field(Int, CompiledSelector)
-        /// The whole that is stepped into, where in it, and the selection of that part.
+        /// The collection and its type, the element's key, and the selector of the element.
         case element(CompiledSelector, CQLType, key: CompiledSelector, part: CompiledSelector)
         case slice(CompiledSelector, CQLType, from: CompiledSelector, to: CompiledSelector, part: CompiledSelector)
     }
@@ -25,7 +25,7 @@ package struct CellTimes: Sendable {
     package let column: CompiledColumn
     package let steps: [Step]
 
-    /// The same for those who see masks: these tell which elements there are.
+    /// These times with column masks applied, because the times reveal which elements exist.
     var masked: CellTimes {
         let steps: [Step] = steps.map { step in
             switch step {
@@ -71,7 +71,7 @@ package struct CellTimes: Sendable {
         var fieldCount = 0
         if case .userDefined(let definition, _) = column.type { fieldCount = definition.fieldNames.count }
         try position.visitCells(of: column, now: bindings.nowSeconds) { cell, field in
-            // Fields that were never written stand in between without a time.
+            // Fields that were never written have no time.
             while fieldCount > 0, times.count < field { times.append(nil) }
             times.append(time(timestamp: cell.timestamp, expires: cell.isExpiring ? cell.seconds : .max, bindings))
         }
@@ -95,7 +95,7 @@ package struct CellTimes: Sendable {
             return all.indices.contains(index) ? .one(all[index]) : .none
         case .element(let whole, let type, let key, let part):
             let wanted = try SelectorEvaluation.value(key, position, bindings, [])
-            // Selecting the part refuses a null or unset key.
+            // Evaluating the part rejects a null or unset key.
             if wanted == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
             guard let range = try places(whole, type, wanted, wanted, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
@@ -110,7 +110,7 @@ package struct CellTimes: Sendable {
         }
     }
 
-    /// Where the elements between two keys are among all; nil when there are none.
+    /// Returns the indexes of the elements between two keys, or nil if there are none.
     private func places(
         _ whole: CompiledSelector, _ type: CQLType, _ from: [UInt8]?, _ to: [UInt8]?, _ position: CurrentPosition,
         _ bindings: Bindings
@@ -127,7 +127,7 @@ package struct CellTimes: Sendable {
 }
 
 extension CurrentPosition {
-    /// Hands over the live cells of a multi-cell column in order, each with the field that it is of a user-defined type.
+    /// Calls `body` with each live cell of a multi-cell column in order, and its field index if the column is a UDT.
     func visitCells(of column: CompiledColumn, now: Int64, _ body: (Cell, Int) -> Void) throws(DecodingError) {
         let slots: RowSlots = column.kind == .static ? statics : regulars
         let bytes: UnsafeRawBufferPointer = slots.rowBytes

@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// Holds values against the conditions of their column, before they are written.
+/// Validates values against their column's CHECK constraints before they are written.
 enum ColumnChecks {
-    /// - Parameter value: nil for null, which columns with conditions do not take.
+    /// - Parameter value: nil for null, which columns with constraints reject.
     static func check(_ value: [UInt8]?, of column: CompiledColumn) throws(CQLError) {
         guard let value else {
             try checkDeletion(of: column)
@@ -14,7 +14,7 @@ enum ColumnChecks {
         for check in column.definition.checks { try ColumnChecks.check(value, check, column) }
     }
 
-    /// Refuses to take a value away that there has to be.
+    /// Rejects the deletion of a NOT NULL column.
     static func checkDeletion(of column: CompiledColumn) throws(CQLError) {
         guard column.definition.checks.contains(where: { $0.subject == .notNull }) else { return }
         throw .invalid(message: "Column '\(column.name)' can not be set to null.")

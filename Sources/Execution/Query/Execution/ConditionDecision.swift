@@ -3,7 +3,7 @@ import Coordination
 import DataModel
 import Primitives
 
-/// Whether the conditions of a lightweight transaction hold, and the rows that tell the client.
+/// Evaluates the conditions of a lightweight transaction and builds the result rows.
 struct ConditionDecision {
     private(set) var isApplied = true
     private(set) var rows: QueryRows
@@ -26,7 +26,7 @@ struct ConditionDecision {
         }
     }
 
-    /// One row that only says whether it was applied.
+    /// Returns one row with only the `[applied]` column.
     private static func verdict(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
         var row = ByteWriter(capacity: 16)
         row.write(Int32(1))
@@ -34,7 +34,7 @@ struct ConditionDecision {
         return QueryRows(metadata: table.verdict, rowCount: 1, taking: &row, hasOwnMetadata: true)
     }
 
-    /// Refuses a batch that asks of one row that it exists, and also something else.
+    /// Rejects a batch that mixes IF EXISTS or IF NOT EXISTS with another kind of condition on the same row.
     static func check(_ work: PartitionWork) throws(CQLError) {
         var known: [[UInt8]?: WriteCondition] = [:]
         for step in work.steps where step.plan.condition.isPresent {
@@ -57,7 +57,7 @@ struct ConditionDecision {
         }
     }
 
-    /// The row that a statement is about, as it is now.
+    /// Returns the current state of the row that a statement addresses.
     private static func position(
         _ step: ModificationExecution, _ found: StoredPartition, _ work: PartitionWork
     ) throws -> CurrentPosition {
@@ -110,7 +110,7 @@ struct ConditionDecision {
         }
     }
 
-    // Kept apart: inlined into its caller, the optimiser of Swift 6.3 fails on the loop.
+    // Not inlined, because the Swift 6.3 optimizer fails on the loop when it is.
     @inline(never)
     private static func candidates(
         _ membership: Membership, _ bindings: Bindings, _ condition: ColumnCondition
@@ -128,7 +128,7 @@ struct ConditionDecision {
         _ value: [UInt8]?, _ comparison: ComparisonOperator, _ wanted: [UInt8]?, _ form: ComparableForm,
         _ condition: ColumnCondition
     ) throws -> Bool {
-        // An empty collection of several cells is the same as none; an element of it is what it is.
+        // An empty multi-cell collection equals null. This does not apply to its elements.
         var isEmptyNone = false
         if case .whole = condition.subject { isEmptyNone = condition.column.isMultiCell && condition.type.isCollection }
         let present: [UInt8]? = isEmptyNone && value.map(isEmptyCollection) == true ? nil : value
@@ -148,7 +148,7 @@ struct ConditionDecision {
 
     private static func isEmptyCollection(_ bytes: [UInt8]) -> Bool { bytes == [0, 0, 0, 0] }
 
-    /// The element or field that a condition is about.
+    /// Returns the element or field that a condition tests.
     private static func part(_ condition: ColumnCondition, _ whole: [UInt8]?, _ bindings: Bindings) throws -> [UInt8]? {
         switch condition.subject {
         case .whole: return whole

@@ -2,14 +2,14 @@ package import CQL
 import Coordination
 package import DataModel
 
-/// Refuses, before any work, levels that a statement can not have. How many replicas a level needs, and whether they are
-/// up, is known to `AnswerRule` and `ReplicaPlan`.
+/// Rejects consistency levels that a statement does not support, before any work is done. `AnswerRule` and
+/// `ReplicaPlan` determine how many replicas a level needs and whether they are up.
 package enum ConsistencyCheck {
     package static func validateRead(_ consistency: Consistency) throws(CQLError) {
         if consistency == .any { throw .invalid(message: "ANY ConsistencyLevel is only supported for writes") }
     }
 
-    /// - Parameter isConditional: whether the level is that at which a decision is written.
+    /// - Parameter isConditional: whether the level is the commit level of a lightweight transaction.
     @inline(__always)
     package static func validateWrite(
         _ consistency: Consistency, _ table: CompiledTable, isConditional: Bool = false
@@ -41,7 +41,7 @@ package enum ConsistencyCheck {
         }
     }
 
-    /// A statement that must read before it writes does so at the level of the write.
+    /// Checks the level of a read-before-write, which uses the consistency level of the write.
     package static func validateReadBeforeWrite(_ consistency: Consistency) throws(CQLError) {
         guard consistency == .any else { return }
         throw .invalid(message: "Write operation require a read but consistency ANY is not supported on reads")

@@ -6,9 +6,9 @@ import Environment
 import Storage
 
 extension CoordinationFailure {
-    /// What the client is told.
+    /// Returns the error for the client.
     ///
-    /// - Parameter topology: knows the addresses of the replicas that failed.
+    /// - Parameter topology: supplies the addresses of the failed replicas.
     func cqlError(_ topology: Topology) -> CQLError {
         switch self {
         case .unavailable(let level, let required, let alive):
@@ -34,7 +34,7 @@ extension CoordinationFailure {
         }
     }
 
-    /// Ascending by address, so that the same failures are always told in the same words.
+    /// Sorts by address, so that the same failures always produce the same message.
     private static func told(
         _ failures: [NodeID: Coordination.ReplicaFailure], _ topology: Topology
     ) -> [CQL.ReplicaFailure] {
@@ -48,7 +48,7 @@ extension CoordinationFailure {
 }
 
 extension WriteKind {
-    /// The same in the protocol's words.
+    /// The corresponding write type of the native protocol.
     var writeType: WriteType {
         switch self {
         case .simple: .simple
@@ -62,20 +62,19 @@ extension WriteKind {
 }
 
 extension ClusterView {
-    /// What the client is told of a failure of the coordinators.
     func cqlError(_ failure: CoordinationFailure) -> CQLError { failure.cqlError(topology) }
 
-    /// What a client is told of any failure of a request.
+    /// Converts any request failure to the error for the client.
     func clientError(_ error: any Error) -> CQLError {
         (error as? CoordinationFailure).map(cqlError) ?? StorageFailure.cqlError(error)
     }
 
-    /// Translates a failure of the coordinators, and leaves any other error as it is.
+    /// Converts a `CoordinationFailure` to a `CQLError`, and returns any other error unchanged.
     func told(_ failure: any Error) -> any Error {
         (failure as? CoordinationFailure).map(cqlError) ?? failure
     }
 
-    /// What a client is told when this node, as the only replica, refuses its write.
+    /// Returns the error for the client when this node is the only replica and rejects the write.
     @inline(never)
     func refusal(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency) -> any Error {
         switch error {
@@ -89,6 +88,6 @@ extension ClusterView {
 }
 
 extension ShardExecutor {
-    /// What a client is told of any failure of a request.
+    /// Converts any request failure to the error for the client.
     package func clientError(_ error: any Error) -> CQLError { coordination.view.clientError(error) }
 }

@@ -2,9 +2,9 @@ import CQL
 import DataModel
 package import Primitives
 
-/// The row that a select stands on: where each of its columns can be found.
+/// The current row of a SELECT, with the location of each column's value.
 ///
-/// Hot: values are written into results from here. Nothing is copied until somebody asks for an array.
+/// Hot: values are written from here directly into results. Nothing is copied unless the caller requests an array.
 package final class CurrentPosition {
     package let table: CompiledTable
     package let statics: RowSlots
@@ -14,7 +14,7 @@ package final class CurrentPosition {
     package private(set) var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
     package private(set) var hasRow = false
     private var decoded = ByteWriter.unallocated()
-    /// Where the decoded clustering columns lie in `decoded`, each as the protocol's [bytes]; one more for the end.
+    /// The offset of each clustering value in `decoded`, in the protocol's [bytes] format, plus the end offset.
     private var decodedOffsets: [Int] = []
     private var isDecoded = false
 
@@ -47,14 +47,14 @@ package final class CurrentPosition {
         try regulars.fill(row, now: now)
     }
 
-    /// Stands on a row of which only the keys will be asked for.
+    /// Moves to a row of which only the keys will be read.
     func enterKeys(_ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
         (self.key, self.clustering, hasRow, isDecoded) = (key, clustering, true, false)
     }
 
     private var keptMemory: [UnsafeMutableRawBufferPointer] = []
 
-    /// Stands on a row that was copied out of storage, and keeps its bytes.
+    /// Moves to a row that was copied out of storage, and retains its bytes.
     package func keep(
         key: [UInt8], staticRow: [UInt8], clustering: [UInt8]?, row: [UInt8], now: Int64
     ) throws(DecodingError) {
@@ -72,7 +72,7 @@ package final class CurrentPosition {
         for memory in keptMemory { memory.deallocate() }
     }
 
-    /// Stands on the partition itself: the row that shows its static columns when it has no others.
+    /// Moves to the static-only row that a partition returns when it has no other rows.
     package func leaveRow() {
         hasRow = false
         regulars.clear()
@@ -129,7 +129,7 @@ package final class CurrentPosition {
         isDecoded = true
     }
 
-    /// A copy of the value of a column; nil for null.
+    /// Returns a copy of a column's value, or nil for null.
     package func array(_ column: CompiledColumn) throws(DecodingError) -> [UInt8]? {
         if column.kind == .regular { return regulars.array(column.slot) }
         var writer = ByteWriter(capacity: 64)
@@ -138,7 +138,7 @@ package final class CurrentPosition {
         return bytes.count >= 4 && bytes[0] < 0x80 ? Array(bytes[4...]) : nil
     }
 
-    /// The same for a selector or a condition, of which a statement can have thousands.
+    /// Copies a value and charges it to `work`, because a statement can have thousands of selectors or conditions.
     func array(_ column: CompiledColumn, _ work: WorkMeter) throws -> [UInt8]? {
         let value: [UInt8]? = try array(column)
         try work.add(value, as: column.type)

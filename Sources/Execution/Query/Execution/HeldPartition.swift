@@ -1,9 +1,9 @@
 import DataModel
 import Primitives
 
-/// A copy of the key and the static row of the partition that a read stands in, which stays while cursors go on.
+/// A copy of the current partition's key and static row, which stays valid while cursors advance.
 ///
-/// Hot: filled once per partition that is read; a warm one allocates nothing.
+/// Hot: filled once per partition read. It allocates nothing once its buffer is large enough.
 final class HeldPartition {
     private var bytes = ByteWriter(capacity: 256)
     private var keyByteCount = 0
@@ -17,7 +17,7 @@ final class HeldPartition {
         bytes.write(staticRow)
     }
 
-    /// Valid until the next partition is held, as `staticRow` is.
+    /// Valid until the next call of `hold`, as is `staticRow`.
     var key: UnsafeRawBufferPointer {
         bytes.withUnsafeBytes { UnsafeRawBufferPointer(rebasing: $0[0..<keyByteCount]) }
     }

@@ -3,13 +3,13 @@ import DataModel
 import Environment
 import Storage
 
-/// The condition whose rows are looked for by an index; the others are held against these.
+/// The restriction that is searched in an index. The other restrictions filter the rows that it finds.
 struct IndexChoice {
     let use: IndexUse
     let terms: [IndexTerms]
     /// Set for a full-text index, instead of `terms`.
     let clauses: [TextClause]?
-    /// How many rows this shard has under the terms; nil when there are more than were counted, or it has none of the table.
+    /// The number of matches on this shard. Nil if it exceeds the counting limit or the shard has no data of the table.
     var rowCount: Int?
 
     var findsNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
@@ -26,9 +26,9 @@ struct IndexChoice {
 }
 
 extension SelectPlan {
-    /// An index lacks what is accepted but not yet committed; only a read of the partition completes that.
+    /// An index lacks Paxos proposals that are accepted but not committed. Only a partition read completes them.
     ///
-    /// An index is searched for one partition after the other, so a text search with a long IN reads its partitions instead.
+    /// Partitions are searched one at a time, so a text search with a long IN list reads the partitions instead.
     func mayUseIndex(for read: SelectRead) -> Bool {
         if read.commands.count > 64, best != nil || restrictions.searchesText { return false }
         return !(read.consistency.isSerial && restrictions.namesPartitions)
@@ -36,23 +36,23 @@ extension SelectPlan {
 }
 
 extension ShardReader {
-    /// Up to how many rows are counted for each condition.
+    /// The maximum number of rows counted per restriction.
     private static var countLimit: Int { 500 }
-    /// How many conditions are counted. The plan lists the most promising ones first.
+    /// The maximum number of restrictions counted. The plan lists the most promising ones first.
     private static var countedConditionLimit: Int { 8 }
-    /// How long the rows of one condition are counted at most.
+    /// The time limit for counting the rows of one restriction.
     private static var countNanoseconds: UInt64 { 500_000_000 }
 
-    /// Of several conditions that indexes find the rows of, the one with the fewest, by what this shard has.
+    /// Returns the indexed restrictions, most selective first according to this shard's data.
     ///
-    /// - Parameter counts: whether to count even where there is no choice.
+    /// - Parameter counts: whether to count matches even if there is only one choice.
     func indexChoices(
         _ plan: SelectPlan, _ bindings: Bindings, _ partitions: PartitionRange, counts: Bool = false
     ) async throws -> [IndexChoice] {
         var choices: [IndexChoice] = []
         for use in plan.indexes {
             let terms: [IndexTerms] = try use.terms(bindings)
-            // A request to a replica counts its terms in 16 bits.
+            // A replica request stores its term count in 16 bits.
             if terms.count <= Int(UInt16.max) {
                 choices.append(IndexChoice(use: use, terms: terms, clauses: try use.clauses(bindings)))
             }
@@ -69,7 +69,7 @@ extension ShardReader {
                 choices[place].rowCount = places.count
             }
         }
-        // Of equals the one that comes first in the plan stays first.
+        // Ties keep the order of the plan.
         return choices.enumerated().sorted { left, right in
             let counts: (Int, Int) = (left.element.rowCount ?? .max, right.element.rowCount ?? .max)
             return counts.0 == counts.1 ? left.offset < right.offset : counts.0 < counts.1

@@ -6,15 +6,15 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads a page of a SELECT by an index: the places of rows first, then these rows as any others, since what the index says
-/// may be out of date.
+/// Reads a page of a SELECT through an index. It looks up row keys and then reads those rows normally, because index
+/// entries may be stale.
 ///
-///     search ─▶ places, in the order of the ring ─▶ reads of their partitions ─▶ SelectRun holds all conditions against them
-///        └────▶ too many: what is left is read whole
+///     search ─▶ row keys in token order ─▶ partition reads ─▶ SelectRun applies all restrictions
+///        └────▶ too many matches: the rest is scanned
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class IndexedReading: @unchecked Sendable {
-    /// Rows that are looked for at once.
+    /// The minimum and maximum number of rows per index search.
     private static var placeLimits: ClosedRange<Int> { internalLimit(100, small: 2)...internalLimit(10_000, small: 3) }
 
     private let reader: ShardReader
@@ -53,8 +53,8 @@ final class IndexedReading: @unchecked Sendable {
         read.isComplete = true
     }
 
-    /// Takes what the index has for ranges of the ring, as many at once as are expected to fill the page; whether nothing more
-    /// is wanted.
+    /// Reads the matches in token ranges, searching as many ranges concurrently as are expected to fill the page.
+    /// Returns true if no more rows are needed.
     private func take(_ parts: [PlacedRead]) async throws -> Bool {
         var window = ReadWindow(isOpen: !read.run.endsByCount)
         var left: ArraySlice<PlacedRead> = parts[...]
@@ -69,7 +69,7 @@ final class IndexedReading: @unchecked Sendable {
         return false
     }
 
-    /// Searches parts at once, and reads together the rows of those that have few. One that has more is taken by itself.
+    /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.
     private func takeTogether(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
         let limit: Int = placeLimit(read.run.wantedRowCount / parts.count)
         let searches: [LoopWork<IndexAnswer, any Error>] = parts.map { part in
@@ -88,7 +88,7 @@ final class IndexedReading: @unchecked Sendable {
                     continue
                 }
             } catch { failure = error }
-            // The page may end before this part, and is not to fail for it then.
+            // The page may fill before this range, in which case the range's failure must not fail it.
             if try await takeRows(found, isComplete: true) { return true }
             found = []
             if let failure, !(failure is PlacementMoved) { throw failure }
@@ -117,9 +117,9 @@ final class IndexedReading: @unchecked Sendable {
         min(max(wanted, IndexedReading.placeLimits.lowerBound), IndexedReading.placeLimits.upperBound)
     }
 
-    /// Reads rows that were found; whether nothing more is wanted.
+    /// Reads matched rows. Returns true if no more rows are needed.
     ///
-    /// - Parameter isComplete: false where the last partition may have more.
+    /// - Parameter isComplete: false if the last partition may have more matches.
     private func takeRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
         if !commands.isEmpty {
             try await reader.read(commands, endsInside: !isComplete, read, plan, context)
@@ -129,11 +129,11 @@ final class IndexedReading: @unchecked Sendable {
         return false
     }
 
-    /// Takes what the index has for a command; whether nothing more is wanted.
+    /// Reads the matches for one command. Returns true if no more rows are needed.
     ///
     /// - Parameters:
     ///   - part: nil to search this node's shards.
-    ///   - taken: the last place that has been taken already.
+    ///   - taken: the last match that has already been read.
     private func take(_ command: ReadCommand, _ part: PlacedRead?, after taken: IndexPlace? = nil) async throws -> Bool
     {
         let start: IndexPlace? = namesPartitions ? nil : command.placeBeforeRows
@@ -161,7 +161,7 @@ final class IndexedReading: @unchecked Sendable {
         }
     }
 
-    /// Goes on with the ranges of a joined part, one by one.
+    /// Continues with the individual ranges of a joined read.
     private func take(_ parts: ArraySlice<PlacedRead>, after place: IndexPlace?) async throws -> Bool {
         guard let place else { return try await take(Array(parts)) }
         let rest: ArraySlice<PlacedRead> = parts.drop { $0.command.partitions.end <= .before(place.token, place.key) }
@@ -169,7 +169,7 @@ final class IndexedReading: @unchecked Sendable {
         return try await take(Array(rest.dropFirst()))
     }
 
-    /// Reads what is left of a part without the index.
+    /// Scans the rest of a range without the index.
     private func readWhole(_ command: ReadCommand, after place: IndexPlace?) async throws -> Bool {
         var rest: ReadCommand = command
         if let place {
@@ -183,7 +183,7 @@ final class IndexedReading: @unchecked Sendable {
 }
 
 extension ReadCommand {
-    /// A place shortly before the first wanted row, if the read begins inside a partition.
+    /// An index position just before the first requested row, if the read starts inside a partition.
     var placeBeforeRows: IndexPlace? {
         let first: PartitionPosition
         switch partitions {
@@ -196,13 +196,13 @@ extension ReadCommand {
         return IndexPlace(token: first.token, key: key, clustering: Array(start.dropLast()))
     }
 
-    /// Whether this reads one partition, and wants none of its rows from a place on.
+    /// Returns whether this is a single-partition read whose slices all end at or before `place`.
     func ends(before place: IndexPlace) -> Bool {
         guard case .one = partitions, let end = slices.last?.end else { return false }
         return !ByteOrder.precedes(place.clustering, end)
     }
 
-    /// Reads of the partitions of some places, in order, and of their rows that were found.
+    /// Returns one read per matched partition, in order, restricted to the matched rows.
     func rows(at places: [IndexPlace], namesPartitions: Bool) -> [ReadCommand] {
         var commands: [ReadCommand] = []
         var first = 0
@@ -223,7 +223,7 @@ extension ReadCommand {
         return commands
     }
 
-    /// Whether one of some ascending slices has a row. It is a binary search, since an IN makes thousands of them.
+    /// Returns whether one of the ascending slices contains a row. Uses binary search, as IN can produce thousands.
     private static func isRow(_ clustering: [UInt8], in slices: [ClusteringSlice]) -> Bool {
         var (low, high): (Int, Int) = (0, slices.count)
         while low < high {
@@ -235,7 +235,7 @@ extension ReadCommand {
 }
 
 extension ShardReader {
-    /// Reads what a SELECT wants by an index; false when none can be of use.
+    /// Executes a SELECT through an index. Returns false if no index is usable.
     func readIndexed(
         _ read: SelectRead, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
     ) async throws -> Bool {
@@ -249,7 +249,7 @@ extension ShardReader {
             }
         }
         if let nearest = plan.nearest {
-            // All of a partition is looked at as fast.
+            // Scanning the partition is just as fast.
             if plan.restrictions.namesPartitions { return false }
             try await NearestReading(self, read, plan, nearest, bindings, context).run()
             return true

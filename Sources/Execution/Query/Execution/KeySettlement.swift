@@ -4,16 +4,16 @@ import Environment
 import Primitives
 import Storage
 
-/// Puts rows where they are looked for that an earlier release has stored elsewhere: under keys whose sets and maps are
-/// in the order in which a client had sent them.
+/// Migrates rows that an earlier release stored under non-normalized keys, whose sets and maps are in the order in
+/// which the client sent them.
 ///
-///     all that this shard has ─▶ row under another key than its own ─▶ written under its own ─▶ deleted where it was
+///     this shard's data ─▶ row under a non-normalized key ─▶ written under the normalized key ─▶ old row deleted
 ///
-/// Each node does it for what it has, as often as it likes: cells keep their times, so that of two rows that become one
-/// the newer values stay, and a row that was moved already is moved to the same. What was deleted is not moved.
+/// Each node migrates its own data, and the migration is idempotent. Cells keep their timestamps, so the newer values
+/// win when two rows merge. Deleted data is not moved.
 extension ShardGroup {
-    /// - Returns: how many rows were moved.
-    /// - Throws: when replicas are missing. What was not moved is where it was, and can be moved later.
+    /// - Returns: the number of rows moved.
+    /// - Throws: if replicas are unavailable. Rows that were not moved stay in place and can be moved later.
     package func settleKeys() async throws -> Int {
         var count = 0
         for index in executors.indices {
@@ -39,7 +39,7 @@ extension ShardExecutor {
 }
 
 extension CompiledTable {
-    /// Whether keys of rows, or of elements that are cells of their own, have sets or maps in them.
+    /// Whether primary keys or cell paths contain sets or maps.
     var hasUnorderedKeys: Bool {
         (partitionKey + clustering).contains { $0.form.hasUnorderedParts }
             || (statics + regulars).contains(where: \.hasUnorderedPaths)
@@ -52,7 +52,7 @@ extension CompiledColumn {
     }
 }
 
-/// The work on one table of one shard.
+/// Migrates the keys of one table on one shard.
 private final class KeySettlement {
     private let table: CompiledTable
     private let writer: ShardWriter
@@ -60,12 +60,12 @@ private final class KeySettlement {
     private let columns: [UInt16: CompiledColumn]
     private var count = 0
 
-    /// Rows that are written at once.
+    /// The number of rows per write.
     private static let rowsAtOnce = 500
-    /// Steps of the cursor before others on the loop have their turn.
+    /// The number of cursor steps between yields to the event loop.
     private static let stepsInATurn = 1_000
 
-    // The partition that the cursor is in.
+    // The current partition.
     private var key: [UInt8] = []
     private var ownKey: [UInt8] = []
     private var update: PartitionUpdate
@@ -81,7 +81,7 @@ private final class KeySettlement {
         self.update = PartitionUpdate(table: table, key: [])
     }
 
-    /// Returns how many rows were moved.
+    /// Returns the number of rows moved.
     func run(over stored: TableStore) async throws -> Int {
         let cursor: ReadCursor = stored.cursor(ReadCommand(partitions: .all))
         var stepCount = 0
@@ -94,7 +94,7 @@ private final class KeySettlement {
                 try await leavePartition()
                 return count
             case .partition:
-                // What the cursor shows is valid until the next step only, and leaving waits for replicas.
+                // Copy first: the cursor's bytes are valid only until its next step, and leaving waits for replicas.
                 let (nextKey, staticRow): ([UInt8], [UInt8]) = ([UInt8](cursor.key), [UInt8](cursor.staticRow))
                 try await leavePartition()
                 try enterPartition(nextKey, staticRow)
@@ -133,7 +133,7 @@ private final class KeySettlement {
         latest = max(latest, row.latest)
         pendingCount += 1
         guard own != clustering, !isMoving else { return }
-        // In one mutation with the row that takes its place, so that none is ever missing.
+        // The deletion shares a mutation with the new row, so that the row is never missing.
         update.changeRow(
             clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latest, localSeconds: now), [],
             timestamp: row.latest)
@@ -167,7 +167,7 @@ private final class KeySettlement {
         try await write(written)
     }
 
-    /// Writes what was moved, and returns once a majority of its replicas has it.
+    /// Writes moved data at QUORUM.
     private func write(_ update: PartitionUpdate) async throws {
         if update.isEmpty { return }
         var bytes = ByteWriter()
@@ -177,7 +177,7 @@ private final class KeySettlement {
         try await writer.write([work], nil, RequestContext(consistency: .quorum))
     }
 
-    /// The old partition goes when all of it is in the new one.
+    /// Deletes the old partition once all of it has been written to the new one.
     private func leavePartition() async throws {
         if pendingCount > 0 { try await flush() }
         guard isMoving, latest != .min else { return }
@@ -187,7 +187,7 @@ private final class KeySettlement {
     }
 }
 
-/// The cells of a stored row, each element of a set or map at the place that its normal form has.
+/// The cells of a stored row, with each set or map element under its normalized path.
 private struct StoredCells {
     private(set) var cells: [PendingCell] = []
     private(set) var marker: RowMarker?
@@ -195,9 +195,9 @@ private struct StoredCells {
     private(set) var latest: Int64 = .min
     private(set) var hasMovedElements = false
 
-    /// Nil when nothing of the row is alive.
+    /// Returns nil if the row has no live data.
     ///
-    /// - Parameter isMoving: whether the row itself is written elsewhere, so that nothing has to be deleted in it.
+    /// - Parameter isMoving: whether the whole row moves, so that its old cells need no tombstones.
     init?(_ row: [UInt8], _ columns: [UInt16: CompiledColumn], now: Int64, isMoving: Bool) throws {
         var reader = try RowReader(row.span.bytes)
         marker = reader.marker
@@ -209,7 +209,7 @@ private struct StoredCells {
             var pending = PendingCell(cell, of: row)
             if let path = pending.path, let column = columns[cell.column], column.hasUnorderedPaths {
                 let own: [UInt8] = try StoredCells.ownPath(path, column)
-                // The mark of an element that was removed, or moved, says nothing of the element in its own place.
+                // A tombstone under a non-normalized path must not delete the element under the normalized path.
                 if own != path, cell.isTombstone {
                     if !isMoving { cells.append(pending) }
                     continue
@@ -243,7 +243,7 @@ private struct StoredCells {
 }
 
 extension PendingCell {
-    /// A cell as it stands in a stored row.
+    /// Copies a cell from a stored row.
     fileprivate init(_ cell: Cell, of row: [UInt8]) {
         let hasPath: Bool = cell.flags.contains(.path)
         self.init(

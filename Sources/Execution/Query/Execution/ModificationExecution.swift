@@ -3,18 +3,18 @@ package import DataModel
 package import Primitives
 import Storage
 
-/// When a modification writes, and for how long.
+/// The timestamp and TTL of a modification.
 package struct WriteTimes: Sendable {
     /// Microseconds since 1970.
     package let timestamp: Int64
     package let timeToLive: UInt32
     package let nowSeconds: Int64
-    /// Whether the statement says no timestamp.
+    /// Whether the statement has no USING TIMESTAMP, so that the default timestamp applies.
     package private(set) var isStandard = false
-    /// Whether the timestamp is that of a decision, so that everything older is known to be older.
+    /// Whether the timestamp comes from a Paxos ballot, so that all earlier writes have lower timestamps.
     package var isDecided = false
 
-    /// The longest time to live: 20 years, in seconds.
+    /// The maximum TTL: 20 years, in seconds.
     package static let maximumTimeToLive: Int64 = 630_720_000
 
     package init(timestamp: Int64, timeToLive: UInt32, nowSeconds: Int64) {
@@ -74,26 +74,26 @@ package struct WriteTimes: Sendable {
     package var expires: Int64 { timeToLive == 0 ? .max : nowSeconds + Int64(timeToLive) }
     package var marker: RowMarker { RowMarker(timestamp: timestamp, ttl: timeToLive, expiresSeconds: expires) }
     package var deletion: Deletion { Deletion(timestamp: timestamp, localSeconds: nowSeconds) }
-    /// The deletion of a partition or a range. In a decision it leaves the rows that the same decision writes.
+    /// A partition or range deletion. In a lightweight transaction it spares the rows that the same transaction writes.
     package var rangeDeletion: Deletion {
         Deletion(timestamp: isDecided ? timestamp - 1 : timestamp, localSeconds: nowSeconds)
     }
 }
 
-/// What a row holds before it is changed, for changes that depend on it: for each column id the value it has, as cells.
+/// The cells of a row before a modification, for changes that depend on the stored values.
 package protocol CurrentRow {
-    /// The row as it is once these cells are written.
+    /// Returns the row with these cells applied.
     func changed(by cells: [PendingCell], timestamp: Int64) throws(CQLError) -> any CurrentRow
-    /// The live elements of a list, in order: where each is kept, and its value.
+    /// Returns the cell path and value of each live list element, in order.
     func listElements(_ column: CompiledColumn) throws(CQLError) -> [(path: [UInt8], value: [UInt8])]
 }
 
-/// Carries a plan's changes into partition updates.
+/// Applies a modification plan with bound values to partition updates.
 package struct ModificationExecution {
     package let plan: ModificationPlan
     package let bindings: Bindings
     package let times: WriteTimes
-    /// Where new elements of lists are put; nil for the place that the clock says.
+    /// The source of cell paths for new list elements, or nil to derive them from the clock.
     package var listPlaces: TimeUUIDSource?
 
     package init(plan: ModificationPlan, bindings: Bindings, times: WriteTimes) {
@@ -107,7 +107,7 @@ package struct ModificationExecution {
         try plan.restrictions.slices(plan.table, bindings, limitsLength: true).map(\.start)
     }
 
-    /// Adds what the statement does to one of its partitions. `current` is needed by plans that read before they write.
+    /// Adds the statement's changes to one partition. A read-before-write plan needs the stored `statics` and `row`.
     package func apply(
         to update: inout PartitionUpdate, statics: (any CurrentRow)? = nil,
         row: (_ clustering: [UInt8]) throws(CQLError) -> (any CurrentRow)? = { _ throws(CQLError) in nil }
@@ -143,7 +143,7 @@ package struct ModificationExecution {
         }
     }
 
-    /// Holds keys against their conditions, and an INSERT against those that want a value.
+    /// Checks the constraints of key columns, and that an INSERT sets every NOT NULL column.
     private func checkKeysAndAbsences() throws(CQLError) {
         if plan.kind == .delete { return }
         let keys = zip(
@@ -168,11 +168,11 @@ package struct ModificationExecution {
         }
     }
 
-    /// The clustering key as it was written, as far as the key itself does not say it.
+    /// Returns hidden cells with the clustering values as written, where the key encoding loses information.
     private func writtenKey(_ values: [[UInt8]]) -> [PendingCell] {
         var cells: [PendingCell] = []
         for (value, column) in zip(values, plan.table.clustering) where column.form.hasDecimals {
-            // It lives as long as the row does, whatever the statement says of its own values.
+            // The cell lives as long as the row, regardless of the statement's TTL.
             cells.append(
                 PendingCell(
                     column: HiddenColumn.writtenValues, timestamp: times.timestamp, seconds: .max,
@@ -181,7 +181,7 @@ package struct ModificationExecution {
         return cells
     }
 
-    /// The key of a map's entry as it was written.
+    /// Returns a hidden cell with a map key as it was written.
     private func written(_ column: CompiledColumn, path: [UInt8], _ value: [UInt8]) -> PendingCell {
         PendingCell(
             column: HiddenColumn.writtenValues, timestamp: times.timestamp, timeToLive: times.timeToLive,
@@ -198,7 +198,7 @@ package struct ModificationExecution {
 
     // MARK: Cells
 
-    /// Counts the passes over a stored row: one, and more for each change of a list by index or value.
+    /// Charges the passes over a stored row: one, plus more for each list change by index or value.
     func addWork(of changes: [ColumnChange], over row: [UInt8]) throws(CQLError) {
         if !row.isEmpty { try bindings.work.add(row.count * (1 + 2 * changes.count(where: \.needsRead))) }
     }
@@ -208,7 +208,7 @@ package struct ModificationExecution {
         for change in changes {
             var before: (any CurrentRow)? = current
             if change.needsRead, !cells.isEmpty {
-                // A change of a list sees what those before it in the statement have done.
+                // A list change sees the effects of earlier changes in the same statement.
                 try bindings.work.add(cells: cells[...])
                 let stored: any CurrentRow = current ?? StoredRow(now: times.nowSeconds)
                 before = try stored.changed(by: cells, timestamp: times.timestamp)
@@ -231,7 +231,7 @@ package struct ModificationExecution {
             column: column.definition.id, timestamp: times.timestamp, seconds: times.nowSeconds, path: path, value: nil)
     }
 
-    /// Deletes the elements that a column had before; new ones of the same statement stay.
+    /// Deletes a column's existing elements. With `before`, elements written by the same statement survive.
     private func columnDeletion(_ column: CompiledColumn, before: Bool) -> PendingCell {
         PendingCell(
             column: column.definition.id, timestamp: before ? times.timestamp - 1 : times.timestamp,
@@ -267,7 +267,7 @@ package struct ModificationExecution {
         }
     }
 
-    /// The bytes of a value; nil when it is unset.
+    /// Evaluates an expression. Returns nil if it is unset or null.
     private func present(_ expression: Expression) throws(CQLError) -> [UInt8]? {
         switch try expression.evaluate(bindings) {
         case .unset, .null: nil
@@ -409,7 +409,7 @@ package struct ModificationExecution {
     private func deleteElement(
         _ key: Expression, _ column: CompiledColumn, _ current: (any CurrentRow)?, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        // An index that is not set deletes nothing.
+        // An unset index deletes nothing.
         if case .list = column.type, try key.evaluate(bindings) == .unset { return }
         cells.append(dead(column, path: try elementPath(key, column, current, isDeletion: true)))
     }
@@ -447,7 +447,7 @@ package struct ModificationExecution {
         return elements[Int(index)].path
     }
 
-    /// By how much a counter counts: what that comes to is known to the replica that leads the write.
+    /// Adds a counter delta. The leader replica of the write computes the resulting value.
     private func count(
         _ expression: Expression, isNegative: Bool, _ column: CompiledColumn, to cells: inout [PendingCell]
     ) throws(CQLError) {
@@ -468,7 +468,7 @@ package struct ModificationExecution {
     }
 }
 
-/// Where new elements of a list go: paths that sort after (or before) all that came earlier.
+/// Generates cell paths for new list elements, which sort after (or before) all earlier paths.
 package struct ListPlace: Sendable {
     private let high: UInt64
     private let low: UInt64

@@ -6,14 +6,14 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads the rows whose vectors are nearest to one, among those that all conditions admit.
+/// Executes an ANN query: reads the rows nearest to a query vector among those that match all restrictions.
 ///
-///     few rows match the other conditions ─▶ all of them are read, and the nearest taken: exact
-///     otherwise ─▶ the nearest by the index ─▶ read, held against the conditions ─▶ more, until there are enough
+///     few rows match the other restrictions ─▶ read them all and keep the nearest (exact)
+///     otherwise ─▶ nearest candidates from the index ─▶ read and filter ─▶ fetch more until there are enough
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class NearestReading: @unchecked Sendable {
-    /// How many of the nearest are looked at before the whole table is.
+    /// The maximum number of candidates before falling back to a full scan.
     private static let largestCount = 20_000
 
     private let reader: ShardReader
@@ -52,7 +52,7 @@ final class NearestReading: @unchecked Sendable {
         try await reader.read(commands, endsInside: false, read, plan, context)
     }
 
-    /// Reads all rows that another condition admits, if an index finds them and they are few; whether it has.
+    /// Reads all rows that match another indexed restriction, if there are few. Returns whether it did.
     private func readMatching(_ whole: [ReadCommand]) async throws -> Bool {
         guard let first = whole.first?.partitions,
             let choice = try await reader.indexChoices(plan, bindings, first).first
@@ -60,16 +60,16 @@ final class NearestReading: @unchecked Sendable {
         return try await search.readIfFew(choice, whole, purpose: "comparing all of their vectors")
     }
 
-    /// Reads the rows that the index has as the nearest, as many as it takes; false when it takes too many.
+    /// Reads index candidates until there are enough rows. Returns false if the caller must scan instead.
     private func readNearest(_ whole: [ReadCommand]) async throws -> Bool {
         guard let vector = try nearest.vector.evaluate(bindings).bytes else { return true }
         let wanted: Int = read.run.missingRowCount
         let target: IndexTarget = nearest.index.target
         // The index holds only vectors that are cells, not those in the primary key.
         guard target.column != nil else { return false }
-        // Index files count dimensions in 16 bits.
+        // Index files store the dimension count in 16 bits.
         guard vector.count / 4 <= Int(UInt16.max) else { return false }
-        // Some may have another vector by now, or none; other conditions take more of them away.
+        // Over-fetch: some candidates are stale, and filters remove more.
         var count: Int = plan.restrictions.filters.isEmpty ? wanted + wanted / 4 + 4 : 2 * wanted + 40
         var seen: Set<IndexPlace> = []
         while count <= NearestReading.largestCount {
@@ -90,7 +90,7 @@ final class NearestReading: @unchecked Sendable {
             }
             context.trace?.add("The index returned \(seen.count) candidate vectors\(isComplete ? "" : ", and more")")
             try await search.take(commands)
-            // Beyond the horizon, a shard may have left out rows that are nearer than those of the others.
+            // Beyond the horizon, a shard may have omitted rows that are nearer than those from other shards.
             if isComplete || read.run.keptRowCount(within: horizon) >= wanted { return true }
             count *= 4
         }

@@ -1,20 +1,20 @@
-/// How many rows replicas are asked for when a SELECT uses only the first rows of each partition.
+/// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition.
 ///
-///     one partition ─▶ as many rows as are used ─▶ too few after the merge ─▶ again, with a larger limit
-///     a range ─▶ replicas stop in each partition ─▶ they differ, or cannot ─▶ small pages while partitions are large
+///     one partition ─▶ request the rows needed ─▶ too few after the merge ─▶ retry with a larger limit
+///     a range ─▶ replicas limit each partition ─▶ they differ, or cannot ─▶ small pages while partitions are large
 ///
-/// A pure value, one for each partition or range that is read. Pages without `partitionRowLimit` say how far they are
-/// complete, so their size affects only the cost of a read.
+/// A pure value, one per partition or range read. Pages without `partitionRowLimit` record how far they are complete,
+/// so their size affects only the cost of a read.
 struct PageSizing: Sendable {
-    /// Rows that cost about as much as one more request.
+    /// The number of rows that cost about as much as one more request.
     private static let spareRowCount = 128
     private static let largestRowLimit = 1 << 20
 
-    /// The most rows of the result from one partition; nil for all.
+    /// The maximum number of result rows per partition, or nil for no limit.
     private let quota: Int?
-    /// The most live rows of a page.
+    /// The maximum number of live rows per page.
     private(set) var rowLimit: Int = .max
-    /// The most live rows of each partition in a page.
+    /// The maximum number of live rows per partition in a page.
     private(set) var partitionRowLimit: Int?
 
     init(_ plan: SelectPlan, perPartitionLimit: Int, isRange: Bool) {
@@ -24,7 +24,7 @@ struct PageSizing: Sendable {
             return
         }
         self.quota = quota
-        // Replicas neither filter nor group. The filters of DISTINCT admit all rows of a partition or none.
+        // Replicas neither filter nor group. The filters of DISTINCT match all rows of a partition or none.
         guard plan.isDistinct || !plan.isAggregate && plan.restrictions.filters.isEmpty else { return }
         if isRange { partitionRowLimit = quota } else { rowLimit = quota }
     }
@@ -35,11 +35,11 @@ struct PageSizing: Sendable {
         shrink()
     }
 
-    /// Sizes the next page by the last one.
+    /// Sizes the next page from the last one.
     ///
     /// - Parameters:
-    ///   - rowCount: the rows of the result that the page gave.
-    ///   - skipsRest: whether the page ended inside a partition of which no more is wanted.
+    ///   - rowCount: the number of result rows that the page produced.
+    ///   - skipsRest: whether the page ended inside a partition whose remaining rows are not needed.
     mutating func note(rowCount: Int, skipsRest: Bool) {
         guard let quota, partitionRowLimit == nil else { return }
         if skipsRest, rowCount <= 2 * quota { return shrink() }

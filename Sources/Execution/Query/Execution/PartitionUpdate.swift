@@ -3,7 +3,7 @@ import Coordination
 package import DataModel
 package import Primitives
 
-/// One cell that a statement writes, before it is put into its row in order.
+/// A cell that a statement writes, before it is sorted into its row.
 package struct PendingCell: Sendable {
     package var column: UInt16
     package var timestamp: Int64
@@ -14,20 +14,20 @@ package struct PendingCell: Sendable {
     /// Nil for a tombstone.
     package var value: [UInt8]?
     package var isColumnDeletion: Bool = false
-    /// The value then is by how much to count, as 8 bytes.
+    /// If true, `value` is an 8-byte counter delta.
     package var isCounter: Bool = false
 }
 
-/// All that one request changes in one partition of one table, collected before it becomes a mutation.
+/// Collects the changes of one request to one partition, and encodes them as a mutation.
 ///
-/// The cold way to a mutation: for statements that touch collections, several rows, ranges, or that come in batches.
+/// This is the general path, for batches and for statements that touch collections, several rows or ranges.
 package struct PartitionUpdate: Sendable {
     package let table: CompiledTable
     package let key: [UInt8]
     package let token: Token
     package private(set) var deletion: Deletion = .none
     private var statics: [[UInt8]] = []
-    /// The static row of a table of counters, whose cells add up before they are encoded.
+    /// The static cells of a counter table, whose deltas are summed before encoding.
     private var staticCounts: (cells: [PendingCell], timestamp: Int64) = ([], 0)
     private var rows: [(clustering: [UInt8], body: [UInt8])] = []
     private var ranges: [(slice: (start: [UInt8], end: [UInt8]), deletion: Deletion)] = []
@@ -67,7 +67,7 @@ package struct PartitionUpdate: Sendable {
         rows.append((clustering, PartitionUpdate.body(marker: marker, deletion: deletion, cells, timestamp: timestamp)))
     }
 
-    /// Encodes a row. Of two cells for the same place the one that reconciliation would keep stays; counts add up.
+    /// Encodes a row. Cells with the same column and path are reconciled, and counter deltas are summed.
     static func body(
         marker: RowMarker?, deletion: Deletion, _ cells: [PendingCell], timestamp: Int64
     ) -> [UInt8] {
@@ -114,7 +114,7 @@ package struct PartitionUpdate: Sendable {
         return ByteOrder.compare(a.path ?? [], b.path ?? [])
     }
 
-    /// By how much two cells of one counter count together; nil when one of them does not count.
+    /// Returns the sum of two counter deltas, or nil if either cell is not a delta.
     private static func sum(_ a: PendingCell, _ b: PendingCell) -> [UInt8]? {
         guard a.isCounter, b.isCounter, let left = a.value, let right = b.value else { return nil }
         func delta(_ bytes: [UInt8]) -> Int64 { bytes.reduce(0) { $0 << 8 | Int64($1) } }
@@ -127,7 +127,7 @@ package struct PartitionUpdate: Sendable {
         return ByteOrder.compare(left, right) >= 0
     }
 
-    /// Takes in what a later statement does to the same partition.
+    /// Adds a later statement's changes to the same partition.
     package mutating func add(_ later: PartitionUpdate) {
         deletion = deletion.merged(with: later.deletion)
         statics += later.statics
@@ -139,7 +139,7 @@ package struct PartitionUpdate: Sendable {
         ranges += later.ranges
     }
 
-    /// The static row and the rows that are written, as far as they are known.
+    /// The static rows and regular rows that have been encoded so far.
     package var changes: (statics: [[UInt8]], rows: [(clustering: [UInt8], body: [UInt8])]) { (statics, rows) }
 
     /// Appends the mutation.
@@ -173,7 +173,7 @@ package struct PartitionUpdate: Sendable {
         return statics.isEmpty ? nil : try PartitionUpdate.merged(statics[...])
     }
 
-    /// Merges by halves: merging one after the other would copy the growing row each time.
+    /// Merges by halves, because merging sequentially would copy the growing row each time.
     private static func merged(_ bodies: ArraySlice<[UInt8]>) throws(CQLError) -> [UInt8] {
         if bodies.count == 1 { return bodies[bodies.startIndex] }
         let earlier: [UInt8] = try merged(bodies.prefix(bodies.count / 2))

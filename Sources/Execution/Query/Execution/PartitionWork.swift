@@ -5,9 +5,9 @@ import Environment
 import Primitives
 import Storage
 
-/// What a request changes in one partition: its statements, in order, each with its own values.
+/// The statements of one request that modify one partition, in order, each with its bound values.
 struct PartitionWork: Sendable {
-    /// Which partition: statements of one request that change the same one are carried out together.
+    /// Identifies a partition. Statements of one request that modify the same partition execute together.
     struct Place: Hashable {
         let table: ObjectIdentifier
         let key: [UInt8]
@@ -16,16 +16,16 @@ struct PartitionWork: Sendable {
     let table: CompiledTable
     let key: [UInt8]
     let token: Token
-    /// None where the mutation was made on the hot path.
+    /// Empty if the mutation was encoded on the hot path.
     var steps: [ModificationExecution]
-    /// The mutation, when it was made before the shard of the partition is asked: for batches, whose size is checked.
-    /// It has no image yet.
+    /// The mutation, if it was encoded before dispatch to the owning shard, as the batch size check requires. It has no
+    /// change image yet.
     var mutation: [UInt8]?
-    /// Whether the client is shown masks instead of values when a condition does not hold.
+    /// Whether values are masked in the result of a failed condition.
     var showsMasks = false
 
     var needsRead: Bool { table.hasChangeImages || dependsOnStoredRows }
-    /// Whether the mutation can only be made after a read.
+    /// Whether building the mutation requires a read.
     var dependsOnStoredRows: Bool { steps.contains { $0.plan.needsRead } }
 
     init(table: CompiledTable, key: [UInt8], steps: [ModificationExecution]) {
@@ -43,17 +43,17 @@ struct PartitionWork: Sendable {
         self.mutation = mutation
     }
 
-    /// Makes the mutation early if possible, so that an invalid request is refused before any partition is written.
+    /// Encodes the mutation early if possible, so that an invalid request is rejected before any partition is written.
     mutating func encodeAhead() throws {
         if mutation == nil, !dependsOnStoredRows { mutation = try evaluated(after: StoredPartition()) }
     }
 
-    /// The mutation that the statements come to, with its image if the table needs one; empty when they change nothing.
+    /// Returns the statements' mutation, with a change image if the table needs one. Empty if they change nothing.
     func encoded(after found: StoredPartition) throws -> [UInt8] {
         let bytes: [UInt8] = try mutation ?? evaluated(after: dependsOnStoredRows ? found : StoredPartition())
         // Without statements, no rows were read.
         guard table.hasChangeImages, !bytes.isEmpty, !steps.isEmpty else { return bytes }
-        // Reads return more than the feed shows, and the image counts towards the size of the write.
+        // Reads return more than the change feed shows, and the image counts toward the size of the write.
         var image: StoredPartition = found
         if !table.definition.isStaticCompact, steps.allSatisfy(\.plan.staticChanges.isEmpty) { image.staticRow = [] }
         if !steps.contains(where: \.plan.namesRows) { image.rows = [:] }
@@ -91,12 +91,12 @@ struct PartitionWork: Sendable {
         return keys
     }
 
-    /// The same, written at another time. New elements of lists stand in the order of these times, whatever the clocks of
-    /// their coordinators say.
+    /// Returns this work with another timestamp. New list elements are ordered by these timestamps, regardless of their
+    /// coordinators' clocks.
     ///
     /// - Parameters:
-    ///   - tie: random bits that tell apart what is written at the same time.
-    ///   - isDecided: whether everything older is known to be older, see `WriteTimes`.
+    ///   - tie: random bits that distinguish writes with the same timestamp.
+    ///   - isDecided: whether all earlier writes have lower timestamps. See `WriteTimes`.
     func written(
         at timestamp: Int64, tie: UInt64, _ entropy: any Entropy, isDecided: Bool = false
     ) -> PartitionWork {
@@ -127,7 +127,7 @@ struct PartitionWork: Sendable {
     /// Whether a step deletes a range of rows or the whole partition.
     var deletesRanges: Bool { steps.contains(where: \.plan.deletesRanges) }
 
-    /// What the steps write over: the rows that they name, or all when there is a step that names none.
+    /// Returns a read of what the steps overwrite: their rows, or the entire partition for a range deletion.
     func writtenOver() throws(CQLError) -> ReadCommand {
         if deletesRanges { return ReadCommand(partitions: .one(token: token, key: key)) }
         var keys: [[UInt8]] = []

@@ -4,20 +4,20 @@ import Coordination
 import DataModel
 import Storage
 
-/// One part of a read, and whom to ask for it.
+/// One part of a read, with its replica plan.
 ///
-/// `Sendable` is unchecked because it stays on the loop of its plan.
+/// `Sendable` is unchecked because it stays on the event loop of its plan.
 struct PlacedRead: @unchecked Sendable {
     let command: ReadCommand
     let plan: ReplicaPlan
-    /// Whether later reads may have more of its last partition.
+    /// Whether later reads may continue its last partition.
     var endsInside = false
-    /// The ranges that it is joined from, if any.
+    /// The ranges that were joined to form it, if any.
     var separate: ArraySlice<PlacedRead> = []
 }
 
 extension PlacedRead {
-    /// A scan in parts that lie with the same replicas each, in the order of tokens.
+    /// Splits a scan into parts that each have one replica set, in token order.
     static func parts(
         of command: ReadCommand, over ranges: [PlacedRange], _ plan: (ReplicaSet) -> ReplicaPlan
     ) -> [PlacedRead] {
@@ -39,11 +39,11 @@ extension PlacedRead {
 }
 
 extension ReadProxy {
-    /// What a SELECT reads and from whom; nil when all of it is read from this node's own shards.
+    /// Returns the parts of a SELECT with their replicas, or nil if this node's shards serve all of it.
     ///
-    /// A read at a serial level never is: what was only proposed may have to be decided first.
+    /// Never returns nil for a serial read, which may first have to complete a Paxos proposal.
     ///
-    /// - Throws: UNAVAILABLE when any part has too few live replicas: then nothing is read.
+    /// - Throws: UNAVAILABLE, before anything is read, if any part has too few live replicas.
     func placedParts(
         _ commands: [ReadCommand], _ plan: SelectPlan, _ level: Consistency
     ) throws -> [PlacedRead]? {
@@ -58,9 +58,9 @@ extension ReadProxy {
         return parts
     }
 
-    /// Reads by the present placement.
+    /// Assigns reads to replicas under the current placement.
     ///
-    /// - Throws: UNAVAILABLE when any part has too few live replicas.
+    /// - Throws: UNAVAILABLE if any part has too few live replicas.
     func placed(
         _ commands: [ReadCommand], of table: CompiledTable, _ level: Consistency
     ) throws -> [PlacedRead] {
@@ -69,7 +69,7 @@ extension ReadProxy {
         return parts
     }
 
-    /// Reads by the present placement, whether or not their replicas are up.
+    /// Assigns reads to replicas under the current placement, whether or not they are up.
     func placed(_ commands: [ReadCommand], of table: CompiledTable) throws -> [PlacedRead] {
         let view: ClusterView = coordination.view
         let entry: PlacementCache.Entry = try placements.entry(of: table)

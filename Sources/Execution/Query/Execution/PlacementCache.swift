@@ -3,16 +3,16 @@ import Cluster
 import Coordination
 import DataModel
 
-/// Where tables have their data, as one shard has looked it up: it holds as long as neither the members nor the table
-/// change. Confined to its loop.
+/// One shard's cache of replica placements by table. An entry is valid until the membership or the table changes.
+/// Confined to its event loop.
 ///
-/// Hot: asked once per request; the table that was asked for last is at hand.
+/// Hot: queried once per request. The most recently used table needs no dictionary lookup.
 final class PlacementCache {
     /// A table and its placement.
     final class Entry {
         let table: CompiledTable
         let placement: Placement
-        /// The ranges of a scan, ascending: neighbours with the same replicas, in whatever order, are one.
+        /// The ranges of a scan, ascending. Adjacent ranges with the same replicas, in any order, are merged.
         private(set) lazy var scanRanges: [PlacedRange] = PlacementCache.merged(placement.scanRanges)
         private var partialPlans: [[NodeID]: ReplicaPlan] = [:]
 
@@ -21,7 +21,7 @@ final class PlacementCache {
             self.placement = placement
         }
 
-        /// A plan for reads from some replicas of a settled set.
+        /// Returns a plan that reads from a subset of a settled replica set.
         func plan(of positions: UInt64, in whole: ReplicaPlan, _ view: ClusterView) -> ReplicaPlan {
             let set: ReplicaSet = whole.set
             let kept: [Int] = set.natural.indices.filter { positions >> $0 & 1 != 0 }
@@ -47,13 +47,13 @@ final class PlacementCache {
         self.view = view
     }
 
-    /// The replicas of a partition, and what levels ask of them. Hot: once per request.
+    /// Returns the replica plan of a partition. Hot: runs once per request.
     func replicaPlan(of table: CompiledTable, _ token: Token) throws(CQLError) -> ReplicaPlan {
         let set: ReplicaSet = try entry(of: table).placement.replicas(of: token)
         return view.plan(for: set, table.replicas)
     }
 
-    /// Where a table has its data now.
+    /// Returns the current placement of a table.
     func entry(of table: CompiledTable) throws(CQLError) -> Entry {
         if let last, last.table === table, version == view.version { return last }
         return try find(table)
@@ -76,7 +76,7 @@ final class PlacementCache {
         return found
     }
 
-    /// Tables have changed: those that are gone are not kept.
+    /// Clears the cache after a schema change, so that it does not retain dropped tables.
     func forget() {
         last = nil
         known = [:]
@@ -95,7 +95,7 @@ final class PlacementCache {
         return merged
     }
 
-    /// Whether reads may be answered by the same nodes.
+    /// Returns whether the same nodes serve reads for both sets.
     private static func isSame(_ one: ReplicaSet, _ other: ReplicaSet) -> Bool {
         one === other || one.fingerprint == other.fingerprint && one.isHandedOver == other.isHandedOver
     }

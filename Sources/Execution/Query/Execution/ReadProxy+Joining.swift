@@ -5,13 +5,13 @@ import DataModel
 import Environment
 import Storage
 
-/// Reads neighboring ranges in one request, from the replicas that they have in common.
+/// Reads adjacent ranges in one request, from the replicas that they have in common.
 ///
-/// That leaves fewer replicas to fall back on, so a read that fails or is slow is repeated range by range.
+/// That leaves fewer replicas to fall back on, so a failed or slow read is retried range by range.
 extension ReadProxy {
     private static let joinedPatience: Duration = .milliseconds(300)
 
-    /// - Parameter parts: those of one command.
+    /// - Parameter parts: the parts of a single command.
     func joined(_ parts: [PlacedRead], of table: CompiledTable, _ level: Consistency) throws(CQLError) -> [PlacedRead] {
         guard parts.count > 1 else { return parts }
         var all: [PlacedRead] = []
@@ -32,7 +32,7 @@ extension ReadProxy {
         return all
     }
 
-    /// How many parts can be read together with the first, and from which of its replicas.
+    /// Returns how many parts can be joined with the first, and a bit mask of their common replicas.
     private func run(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64) {
         guard let plan = parts.first?.plan, plan.set.isSettled else { return (1, 0) }
         let rule: AnswerRule = plan.readRule(level)

@@ -33,7 +33,7 @@ final class ReadProxy: @unchecked Sendable {
 
     /// Reads one page from replicas.
     ///
-    /// - Throws: `CQLError` for what coordination says of it.
+    /// - Throws: a `CQLError` for a coordination failure.
     func page(
         _ request: PageRequest, _ plan: ReplicaPlan, _ level: Consistency, _ table: CompiledTable, _ deadline: Deadline,
         _ trace: RequestTrace?
@@ -62,7 +62,7 @@ final class ReadProxy: @unchecked Sendable {
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 
-    /// As `StoredPartition.read`, at a level from the partition's replicas.
+    /// Like `StoredPartition.read`, but reads from the partition's replicas at a consistency level.
     func readReplicas(
         _ table: CompiledTable, _ key: [UInt8], clustering: [[UInt8]], _ plan: ReplicaPlan, _ level: Consistency,
         _ deadline: Deadline, _ trace: RequestTrace?
@@ -76,7 +76,7 @@ final class ReadProxy: @unchecked Sendable {
                 graceStart: now - Int64(table.definition.options.gcGraceSeconds),
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
-            // What pages hold is in memory, so that nothing has to be waited for.
+            // The page is in memory, so the cursor never blocks.
             _ = try found.take(page.cursor(isReversed: false))
             command = page.covered.map { wanted.after($0) }
             if command?.slices.isEmpty == true { break }
@@ -86,9 +86,9 @@ final class ReadProxy: @unchecked Sendable {
 
     // MARK: Serial reads
 
-    /// Reads one page of a partition as it is after all that was decided before.
+    /// Reads one page of a partition, including the effects of all earlier Paxos decisions.
     ///
-    /// - Throws: `CQLError` for what coordination says of it.
+    /// - Throws: a `CQLError` for a coordination failure.
     private func serialPage(
         _ request: PageRequest, of key: [UInt8], _ token: Token, _ level: Consistency, _ table: CompiledTable,
         _ timeout: Duration?, _ trace: RequestTrace?
@@ -106,7 +106,7 @@ final class ReadProxy: @unchecked Sendable {
     ) async throws -> MergedPage {
         let read = PaxosRequest(
             key: key, plan: try placements.replicaPlan(of: table, token), serial: level,
-            // For what others have left unfinished.
+            // The commit level for unfinished proposals of other coordinators.
             commit: level == .localSerial ? .localQuorum : .quorum, read: request,
             timeouts: configuration.timeouts.paxos(requested: timeout), trace: trace)
         do {
@@ -122,7 +122,7 @@ final class ReadProxy: @unchecked Sendable {
 
     // MARK: Indexes
 
-    /// Starts `places` beside others.
+    /// Starts `places` concurrently.
     func beginSearch(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext

@@ -1,12 +1,12 @@
 import Environment
 
-/// How many parts of a read are asked for at once: as many as, by what the first ones gave, make the page full.
+/// Decides how many parts of a read to request concurrently to fill the page, based on the rows returned so far.
 ///
-/// A pure value, after Cassandra's scans.
+/// A pure value, modeled on the concurrency factor of Cassandra's range scans.
 struct ReadWindow {
-    /// The most parts that are under way.
+    /// The maximum number of parts in flight.
     static var maximumCount: Int { internalLimit(32, small: 3) }
-    /// Bytes that the pages of all parts under way may have together.
+    /// The total size limit for the pages of all parts in flight.
     private static let byteLimit = 4 << 20
     private static let smallestByteLimit = 64 << 10
 
@@ -19,16 +19,16 @@ struct ReadWindow {
         count = isOpen ? ReadWindow.maximumCount : 1
     }
 
-    /// A window for partitions that are named: each has a row most likely.
+    /// Creates a window for reads by partition key, assuming one row per partition.
     init(rows wanted: Int) {
         count = min(max(1, wanted), ReadWindow.maximumCount)
     }
 
-    /// Takes note of what some parts gave.
+    /// Updates the window after some parts have been read.
     ///
     /// - Parameters:
-    ///   - rows: all rows that were found so far.
-    ///   - missing: how many rows the page still has room for.
+    ///   - rows: the total number of rows found so far.
+    ///   - missing: the number of rows still needed to fill the page.
     mutating func note(parts: Int, rows: Int, missing: Int) {
         askedCount += parts
         rowCount = rows
@@ -40,7 +40,7 @@ struct ReadWindow {
         count = needed >= Double(ReadWindow.maximumCount) ? ReadWindow.maximumCount : max(1, Int(needed.rounded(.up)))
     }
 
-    /// How large each page may be when so many are under way.
+    /// Returns the size limit of each page when `count` parts are in flight.
     static func byteLimit(of count: Int) -> Int {
         max(smallestByteLimit, byteLimit / max(4, count))
     }

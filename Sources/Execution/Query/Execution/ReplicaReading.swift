@@ -8,10 +8,10 @@ import Storage
 
 /// Reads one page of a SELECT from the replicas of its partitions and ranges.
 ///
-///     parts, in order ─▶ some asked at once ─▶ pages, taken in order ─▶ SelectRun
-///                                                 └─▶ a part with more than one page: its next ones, one by one
+///     parts, in order ─▶ requested concurrently ─▶ pages, consumed in order ─▶ SelectRun
+///                                                    └─▶ further pages of a part, one at a time
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class ReplicaReading: @unchecked Sendable {
     private let proxy: ReadProxy
     private let read: SelectRead
@@ -32,16 +32,16 @@ final class ReplicaReading: @unchecked Sendable {
         run.checksTombstones = false
     }
 
-    /// What comes after a part has been taken.
+    /// The outcome of reading a part.
     private enum Progress {
         case goesOn
-        /// Nothing more is wanted.
+        /// No more rows are needed.
         case isEnough
-        /// The cluster has another placement now, or joined ranges have failed, and this is still to be read.
+        /// The placement has changed or a joined read has failed. The commands remain to be read.
         case hasMoved([ReadCommand])
     }
 
-    /// A page, and the sizing by which it was read.
+    /// A page and the limits with which it was read.
     private struct SizedPage: Sendable {
         let merged: MergedPage
         let sizing: PageSizing
@@ -62,7 +62,7 @@ final class ReplicaReading: @unchecked Sendable {
         }
     }
 
-    /// Takes parts until there are no more, or the page is full.
+    /// Reads parts until none remain or the page is full.
     func run(_ planned: [PlacedRead]) async throws {
         var parts: [PlacedRead] = planned
         var window: ReadWindow
@@ -93,7 +93,7 @@ final class ReplicaReading: @unchecked Sendable {
         read.isComplete = true
     }
 
-    /// Asks for some parts at once, and takes them in order.
+    /// Requests several parts concurrently and consumes them in order.
     private func take(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
         run.beginCommand()
@@ -110,10 +110,10 @@ final class ReplicaReading: @unchecked Sendable {
                 } catch let error as CQLError
                     where TombstoneReport.isCause(of: error) && self.run.wantedRowCount < wantedCount
                 {
-                    // The tombstones may lie beyond the rows that are still wanted.
+                    // The tombstones may be beyond the rows that are still needed.
                     return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
                 } catch let failure as CQLError where ReplicaReading.mayBeCongestion(failure) {
-                    // The others report their errors in their turn.
+                    // Wait for the other reads. Each reports its error when its part is consumed.
                     for other in sources { _ = try? await other.page() }
                     self.trace?.add("A concurrent read has failed: reading its partition or range alone")
                     do {
@@ -157,7 +157,7 @@ final class ReplicaReading: @unchecked Sendable {
             })
     }
 
-    /// Nil stands for a partition that has to be read alone.
+    /// A nil element marks a partition that has to be read separately.
     private func pages(of group: RowLookups, _ byteLimit: Int, passed: Int) async throws -> [MergedPage?] {
         try read.cancellation?.check()
         let commands: [ReadCommand] = group.members.map(\.command)
@@ -168,12 +168,12 @@ final class ReplicaReading: @unchecked Sendable {
             return try await proxy.page(request, group.plan, level, table, read.deadline, trace).split(
                 among: commands, graceStart: request.graceStart)
         } catch let error as CQLError where TombstoneReport.isCause(of: error) {
-            // The tombstones may lie beyond the rows that are wanted.
+            // The tombstones may be beyond the rows that are needed.
             return commands.map { _ in nil }
         }
     }
 
-    /// A page has at least one row whatever its byte limit, so concurrent pages of large rows can overflow a send queue.
+    /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
     private static func mayBeCongestion(_ error: CQLError) -> Bool {
         switch error {
         case .readFailure, .readTimeout: !TombstoneReport.isCause(of: error)
@@ -188,9 +188,9 @@ final class ReplicaReading: @unchecked Sendable {
         return try await page(part, part.command, sizing, byteLimit, passed: passed)
     }
 
-    /// Reads a page, and again without a limit for each partition if rows that are wanted may lie behind that limit.
+    /// Reads a page, and retries without the per-partition limit if that limit may have cut off needed rows.
     ///
-    /// - Parameter passed: the tombstones that already count against the limit.
+    /// - Parameter passed: the number of tombstones that already count against the limit.
     private func page(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
     ) async throws -> SizedPage {
@@ -208,14 +208,14 @@ final class ReplicaReading: @unchecked Sendable {
         return SizedPage(merged: try await fetch(part, command, sizing, byteLimit, passed: passed), sizing: sizing)
     }
 
-    /// Whether a page may be read without its limit for each partition: replicas of release 1.4 answer the limit with a failure.
+    /// Returns whether the per-partition limit may have caused the error. Replicas of release 1.4 fail such requests.
     private static func isCausedByLimit(_ error: any Error) -> Bool {
         if case .readFailure? = error as? CQLError { return true }
         return error is LimitedPagesDiffer
     }
 
-    /// Whether all rows that replicas have counted are live here too. One with only dropped columns is not, nor is a
-    /// hidden row of a view.
+    /// Returns whether every row that the replicas counted is live on the coordinator too. A row with only dropped
+    /// columns is not, nor is a hidden view row.
     private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try rowCounts(page).dead == 0 }
 
     private func rowCounts(_ page: MergedPage) throws -> (live: Int, dead: Int) {
@@ -234,13 +234,13 @@ final class ReplicaReading: @unchecked Sendable {
         }
     }
 
-    /// A table that was created from a snapshot does not list all its dropped columns, but their ids stay reserved.
+    /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.
     private var mayHaveDroppedCells: Bool {
         !table.definition.droppedColumns.isEmpty
             || Int(table.definition.nextColumnID) > table.statics.count + table.regulars.count + 1
     }
 
-    /// Whether a page of one partition ends at a replica's row limit, with fewer live rows than are wanted.
+    /// Detects a short read: a single-partition page that hit a replica's row limit with too few live rows.
     private func isShort(_ page: MergedPage, of request: PageRequest, wanted: Int) throws -> Bool {
         guard case .one = request.command.partitions, page.covered?.clustering != nil,
             page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
@@ -253,7 +253,7 @@ final class ReplicaReading: @unchecked Sendable {
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
     ) async throws -> MergedPage {
         var wanted: ReadCommand = command
-        // Replicas may find what decides some columns in different files, and would have different digests.
+        // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         wanted.columns = nil
         var request = PageRequest(
             table: table.definition.id, command: wanted, nowSeconds: run.now,
@@ -268,7 +268,7 @@ final class ReplicaReading: @unchecked Sendable {
             let page: MergedPage = try await send(request, for: part)
             guard request.rowLimit < SelectRun.largestInnerPageSize, try isShort(page, of: request, wanted: wantedCount)
             else { return page }
-            // From the same start: a request for the rest would see a later state, and could miss half of a batch.
+            // Restart from the same position. Reading only the rest could see a later state and miss half a batch.
             request.rowLimit = min(SelectRun.largestInnerPageSize, request.rowLimit * 4)
             trace?.add("Short read: reading again with a limit of \(request.rowLimit) rows")
         }
@@ -281,7 +281,7 @@ final class ReplicaReading: @unchecked Sendable {
         }
     }
 
-    /// Takes a part from its first page to its last.
+    /// Reads all pages of one part.
     private func take(_ part: PlacedRead, first: () async throws -> SizedPage) async throws -> Progress {
         var command: ReadCommand = part.command
         run.beginCommand()
@@ -309,7 +309,7 @@ final class ReplicaReading: @unchecked Sendable {
         } catch is PlacementMoved { return .hasMoved([command]) }
     }
 
-    /// What is left to read; nil when nothing is.
+    /// Returns the unread remainder of a command, or nil if there is none.
     private func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
         guard var mark = covered else { return nil }
         if run.needsNoMoreOfPartition, mark.key.withUnsafeBytes({ run.held.hasKey($0) }) { mark.clustering = nil }

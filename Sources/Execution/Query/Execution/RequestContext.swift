@@ -5,27 +5,27 @@ package import DataModel
 package import Environment
 package import Primitives
 
-/// One request, apart from what it asks: how it wants to be carried out.
+/// The execution options of one request.
 package struct RequestContext: Sendable {
     package var consistency: Consistency
     package var serialConsistency: Consistency
-    /// Rows a page; 0 or less for all at once.
+    /// Rows per page. Zero or less disables paging.
     package var pageSize: Int
     package var pagingState: [UInt8]?
-    /// Microseconds since 1970; nil for the coordinator's own clock.
+    /// Microseconds since 1970, or nil to use the coordinator's clock.
     package var timestamp: Int64?
-    /// The coordinator's timestamp, taken early by a request that later ones can overtake while it is planned.
+    /// The coordinator's timestamp, reserved early because later requests can overtake this one while it is planned.
     package var reservedTimestamp: Int64?
-    /// Seconds since 1970; nil for the coordinator's own clock.
+    /// Seconds since 1970, or nil to use the coordinator's clock.
     package var nowSeconds: Int64?
     package var keyspace: String?
-    /// Told what is done, when the request is traced.
+    /// Records trace events, if the request is traced.
     package var trace: RequestTrace?
-    /// Who asks; nil for the node itself.
+    /// The client's address, or nil for an internal request.
     package var client: SocketAddress?
-    /// Who has logged in; nil where nobody has to, and for the node itself.
+    /// The authenticated role. Nil if authentication is disabled, and for internal requests.
     package var login: Login?
-    /// The epoch of the schema that its statements were planned against; nil for the present one.
+    /// The schema epoch that the statements were planned against, or nil for the current one.
     package var schemaEpoch: UInt64?
     /// Set when the node knows that its cluster metadata is out of date.
     package var staleness: StaleMetadata?
@@ -33,7 +33,7 @@ package struct RequestContext: Sendable {
     package var timeout: Duration?
     /// Set for a read that a client can cancel.
     package var cancellation: ReadCancellation?
-    /// False for the node's own requests, and for those that the hot path has already charged.
+    /// False for internal requests, and for requests that the hot path has already charged.
     package var isRateLimited: Bool = false
 
     package init(
@@ -58,7 +58,7 @@ package struct RequestContext: Sendable {
     }
 }
 
-/// What a statement came to.
+/// The result of a statement.
 package struct QueryResult: Sendable {
     package enum Kind: Sendable {
         case void
@@ -82,7 +82,7 @@ package struct QueryResult: Sendable {
         first.isEmpty ? self : QueryResult(kind, warnings: first + warnings)
     }
 
-    /// Whether it has rows whose columns are not those that the statement was prepared with.
+    /// Whether it has rows whose columns differ from the prepared result metadata.
     package var hasOwnMetadata: Bool {
         if case .rows(let rows) = kind { rows.hasOwnMetadata } else { false }
     }
@@ -90,7 +90,7 @@ package struct QueryResult: Sendable {
 
 /// The rows of a result, each value already in the protocol's encoding.
 package struct QueryRows: Sendable {
-    /// `Sendable` is unchecked because nothing is written once it is made.
+    /// `Sendable` is unchecked because it is never mutated after initialization.
     private final class Encoded: @unchecked Sendable {
         var writer = ByteWriter.unallocated()
     }
@@ -99,10 +99,10 @@ package struct QueryRows: Sendable {
     package var rowCount: Int
     private let encoded: Encoded
     package var pagingState: [UInt8]?
-    /// Whether the columns are not those that the statement was prepared with.
+    /// Whether the columns differ from the prepared result metadata.
     package var hasOwnMetadata: Bool = false
 
-    /// - Parameter rows: gives up its memory, and is empty afterwards.
+    /// - Parameter rows: its buffer is moved into the result, leaving it empty.
     package init(
         metadata: ResultMetadata, rowCount: Int, taking rows: inout ByteWriter, pagingState: [UInt8]? = nil,
         hasOwnMetadata: Bool = false
@@ -115,7 +115,7 @@ package struct QueryRows: Sendable {
         swap(&encoded.writer, &rows)
     }
 
-    /// Rows that were made up value by value.
+    /// Encodes rows from individual values.
     package init(columns: [ColumnSpecification], rows: [[[UInt8]?]], hasOwnMetadata: Bool = true) {
         var writer = ByteWriter()
         for row in rows {
@@ -132,6 +132,6 @@ package struct QueryRows: Sendable {
     /// A copy of all rows.
     package var bytes: [UInt8] { encoded.writer.array() }
 
-    /// All rows, valid as long as this value.
+    /// All rows. Valid for the lifetime of this value.
     package var unsafeBytes: UnsafeRawBufferPointer { encoded.writer.unsafeBytes }
 }

@@ -1,35 +1,35 @@
 package import Environment
 
-/// How long the kinds of work may take before the client is told that time is up.
+/// The timeout for each kind of request.
 package struct RequestTimeouts: Sendable, Equatable {
-    /// Reads of named partitions (`read_request_timeout`).
+    /// Reads by partition key (`read_request_timeout`).
     package var read: Duration = .seconds(5)
-    /// Reads of ranges of partitions (`range_request_timeout`).
+    /// Range scans (`range_request_timeout`).
     package var range: Duration = .seconds(10)
     /// Writes (`write_request_timeout`).
     package var write: Duration = .seconds(2)
-    /// Writes of counters (`counter_write_request_timeout`).
+    /// Counter writes (`counter_write_request_timeout`).
     package var counterWrite: Duration = .seconds(5)
-    /// How long a conditional statement waits for others in its partition (`cas_contention_timeout`).
+    /// How long a lightweight transaction retries under contention (`cas_contention_timeout`).
     package var contention: Duration = .milliseconds(1_800)
     /// TRUNCATE (`truncate_request_timeout`).
     package var truncate: Duration = .seconds(60)
-    /// Everything else, such as changes of the schema (`request_timeout`).
+    /// Everything else, such as schema changes (`request_timeout`).
     package var other: Duration = .seconds(10)
 
     package init() {}
 }
 
-/// What bounds the statements of a node.
+/// The node-wide limits on statement execution.
 package struct ExecutionLimits: Sendable {
     package var timeouts = RequestTimeouts()
-    /// Bytes of prepared statements that are kept (`prepared_statements_cache_size`): all shards have the same ones.
+    /// The size of the prepared statement cache (`prepared_statements_cache_size`), which is the same on all shards.
     package var statementCacheByteCount = 10 << 20
 
     package init() {}
 }
 
-/// A moment after which a client does not wait any longer.
+/// The time at which a request times out.
 package struct Deadline: Sendable {
     /// On the monotonic clock.
     package let nanoseconds: UInt64
@@ -41,16 +41,16 @@ package struct Deadline: Sendable {
         self.isRequested = requested != nil
     }
 
-    /// As `left`, for a deadline from USING TIMEOUT; nil for others.
+    /// The remaining time if the deadline comes from USING TIMEOUT, otherwise nil.
     func requestedLeft(_ time: any TimeSource) -> Duration? { isRequested ? left(time) : nil }
 
-    /// How long there is until then; zero when it has passed.
+    /// The remaining time, or zero if the deadline has passed.
     package func left(_ time: any TimeSource) -> Duration {
         let now: UInt64 = time.monotonicNanoseconds
         return now >= nanoseconds ? .zero : .nanoseconds(Int64(clamping: nanoseconds - now))
     }
 
-    /// As `left`, for messages: whole milliseconds, rounded up, so that there are none only when the time is over.
+    /// The remaining milliseconds, for internode messages. Rounded up, so zero means that the deadline has passed.
     package func leftMilliseconds(_ time: any TimeSource) -> UInt32 {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < nanoseconds else { return 0 }
@@ -61,7 +61,7 @@ package struct Deadline: Sendable {
 }
 
 extension Duration {
-    /// Nanoseconds; 0 when negative, and never so many that a sum with the clock wraps.
+    /// The duration in nanoseconds: 0 if negative, and capped so that adding it to the clock cannot overflow.
     package var clampedNanoseconds: UInt64 {
         let (seconds, attoseconds) = components
         if seconds < 0 || attoseconds < 0 { return 0 }

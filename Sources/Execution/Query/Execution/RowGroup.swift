@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// The rows that an aggregate query puts into one row of its result.
+/// The rows that an aggregate query combines into one result row.
 ///
-/// What is selected beside the aggregates shows the values of the group's first row.
+/// Selectors other than aggregates return the values of the group's first row.
 final class RowGroup {
     private let plan: SelectPlan
     private var states: [any AggregateState] = []
@@ -12,7 +12,7 @@ final class RowGroup {
     private var clustering: [UInt8] = []
     private(set) var isOpen = false
     private var functionValue: [UInt8]?
-    /// The outputs with the values of the group's first row; empty as long as there is none.
+    /// The outputs with the values of the group's first row substituted. Empty until there is a row.
     private var first: [CompiledSelector] = []
     /// Nil while its user-defined aggregates are small.
     private var share: AggregateMemory.Share?
@@ -29,9 +29,9 @@ final class RowGroup {
         share = nil
     }
 
-    /// Whether a row with this key belongs to another group than the one before it; it begins one then.
+    /// Returns whether a row with this key starts a new group, and if so records the key.
     ///
-    /// - Parameter functionValue: of the function in GROUP BY, when there is one.
+    /// - Parameter functionValue: the value of the GROUP BY function, if there is one.
     func starts(key: [UInt8], clustering: [UInt8], functionValue: [UInt8]?) -> Bool {
         if isOpen, key == self.key, clustering == self.clustering, isLast(functionValue) { return false }
         self.key = key
@@ -40,7 +40,7 @@ final class RowGroup {
         return true
     }
 
-    /// Whether the function in GROUP BY had this value for the row before. Equal decimals can differ in their bytes.
+    /// Returns whether the GROUP BY function had this value for the previous row. Equal decimals can differ in bytes.
     private func isLast(_ value: [UInt8]?) -> Bool {
         if value == functionValue { return true }
         guard let value, let last = functionValue, case .call(let function, _)? = plan.grouping.function,
@@ -69,7 +69,7 @@ final class RowGroup {
                 continue
             }
             if let value = try SelectorEvaluation.value(argument, position, bindings, []) {
-                // A count keeps nothing, and a small value is not worth the cast.
+                // A count retains no values, and a small value is not worth the cast.
                 let isCounted: Bool = value.count > 1_024 && !(states[index] is CountState)
                 try states[index].add(isCounted ? budget.keep(value) : value)
                 if plan.callsUserFunctions, let state = states[index] as? UserAggregateState {
@@ -84,21 +84,21 @@ final class RowGroup {
         try share?.resize(to: heldByteCount)
     }
 
-    /// Adds rows to a group that is open, and whose aggregates are all `count(*)`.
+    /// Adds rows to an open group whose aggregates are all `count(*)`.
     func count(rows: Int) {
         for state in states { (state as? CountState)?.count += Int64(rows) }
     }
 
-    /// Adds what another group has seen of later rows.
+    /// Merges the state of a group that aggregated later rows.
     func absorb(_ later: RowGroup) throws(CQLError) {
         if !isOpen { (isOpen, first) = (true, later.first) }
         for (state, other) in zip(states, later.states) { try (state as? any DivisibleState)?.absorb(other) }
     }
 
-    /// Whether parts of the rows can be aggregated by themselves.
+    /// Whether subsets of the rows can be aggregated separately and then merged.
     var isDivisible: Bool { states.allSatisfy { $0 is any DivisibleState } }
 
-    /// The values of the group's row; the group is empty afterwards.
+    /// Returns the group's result row and resets the group.
     func finish(_ bindings: Bindings) throws -> [[UInt8]?] {
         var results: [[UInt8]?] = []
         for state in states { results.append(try state.result()) }
@@ -106,7 +106,7 @@ final class RowGroup {
         var budget: ValueBudget = ValueBudget()
         for (index, output) in plan.outputs.enumerated() {
             if first.isEmpty, !output.selector.holdsAggregate, !output.selector.columns.isEmpty {
-                // Without a row its columns are null, and a value that cannot be made of nulls is null too.
+                // Without a row the columns are null. An expression that fails on nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
                 try bindings.work.add(0)  // too much work is still an error
             } else {

@@ -4,16 +4,16 @@ import Coordination
 import DataModel
 import Storage
 
-/// Reads of single rows in several partitions with the same replicas, as an index or an IN names them. They are sent as one
-/// request.
+/// Single-row reads in several partitions with the same replicas, as an index or an IN produces them. They are sent as
+/// one request.
 ///
-/// `Sendable` is unchecked because it stays on the loop of its plan.
+/// `Sendable` is unchecked because it stays on the event loop of its plan.
 struct RowLookups: @unchecked Sendable {
     let plan: ReplicaPlan
-    /// In the order of the ring, each with its index among the parts.
+    /// The reads in token order, each with its index among the parts.
     private(set) var members: [(index: Int, command: ReadCommand)]
 
-    /// A partition that is alone with its replicas is in no group.
+    /// Groups reads by replica set. A partition that shares its replicas with no other is in no group.
     static func groups(of parts: ArraySlice<PlacedRead>, in table: CompiledTable) -> [RowLookups] {
         var groups: [RowLookups] = []
         for (index, part) in zip(parts.indices, parts) where part.plan.set.isSettled && namesRows(part.command, table) {
@@ -32,7 +32,7 @@ struct RowLookups: @unchecked Sendable {
         return groups.filter { $0.members.count > 1 }
     }
 
-    /// A range of rows could fill the page by itself, and is better read without its dead rows.
+    /// Excludes row ranges, which could fill the page alone and are better read without their dead rows.
     private static func namesRows(_ command: ReadCommand, _ table: CompiledTable) -> Bool {
         guard case .one = command.partitions, !command.isReversed, command.firstPartitionSlices == nil else {
             return false

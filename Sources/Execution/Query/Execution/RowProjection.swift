@@ -2,9 +2,9 @@ import DataModel
 import Primitives
 import Storage
 
-/// Writes columns of uniform rows into a result, straight from their bytes. Other rows are left to `RowSlots`.
+/// Writes the columns of uniform rows into a result directly from their bytes. `RowSlots` handles other rows.
 ///
-/// Hot: once per row that is returned. It retains nothing and allocates nothing.
+/// Hot: runs once per returned row. It retains nothing and allocates nothing.
 final class RowProjection {
     private struct Output {
         enum Source { case cell, wholeKey, loneClustering, partOfKey }
@@ -15,7 +15,7 @@ final class RowProjection {
         let isDescending: Bool
     }
 
-    /// Where the value of a column is, if `stamp` is that of the row at hand.
+    /// The location of a column's value. Valid only if `stamp` is that of the current row.
     private struct Value {
         var start: UnsafeRawPointer
         var byteCount = 0
@@ -25,18 +25,18 @@ final class RowProjection {
     private let columns: [CompiledColumn]
     private let position: CurrentPosition
     private let outputs: UnsafeMutableBufferPointer<Output>
-    /// By the id of their column.
+    /// Indexed by column ID.
     private let values: UnsafeMutableBufferPointer<Value>
-    /// How the cells of the wanted columns begin, as little-endian numbers, and then `endOfHeads`, which no cell matches.
+    /// The expected header of each selected cell, little-endian, followed by `endOfHeads`, which matches no cell.
     private let heads: UnsafeMutablePointer<UInt64>
     private static var endOfHeads: UInt64 { .max }
     private var stamp = 0
-    /// Where keys come first and then all regular columns in the order of rows: how many keys these are.
+    /// The number of leading key columns, if they are followed by all regular columns in storage order.
     private let leadingKeyCount: Int?
 
-    /// Nil unless the columns are different ones, and keys or values that are shown as they are stored.
+    /// Returns nil unless the columns are distinct, and each is a key or a value that is returned exactly as stored.
     ///
-    /// - Parameter position: takes composite keys apart; it stands nowhere afterwards.
+    /// - Parameter position: decodes composite keys. It is not on a valid row afterwards.
     init?(_ columns: [CompiledColumn], _ position: CurrentPosition) {
         let table: CompiledTable = position.table
         let ids: [UInt16] = columns.filter { !$0.isPrimaryKey }.map(\.definition.id)
@@ -74,9 +74,9 @@ final class RowProjection {
         heads.deallocate()
     }
 
-    /// Appends rows from the front on, and says how many it could.
+    /// Appends as many leading rows as possible and returns their number.
     ///
-    /// - Parameter key: of all of them; nil where each has its own.
+    /// - Parameter key: the partition key of all rows, or nil if each row has its own.
     func write(
         _ rows: UnsafeBufferPointer<RowBatch.Row>, key: UnsafeRawBufferPointer?, to writer: inout ByteWriter,
         byteLimit: Int
@@ -96,7 +96,7 @@ final class RowProjection {
         return index
     }
 
-    /// Appends whole rows with at most one key before them, as many as fit into the memory that the writer has.
+    /// Appends complete rows with at most one leading key column, as many as fit in the writer's capacity.
     @inline(never)
     private func copyRows(
         _ rows: UnsafeBufferPointer<RowBatch.Row>, _ key: UnsafeRawBufferPointer?, _ writer: inout ByteWriter
@@ -131,7 +131,7 @@ final class RowProjection {
         _ rows: UnsafeBufferPointer<RowBatch.Row>, _ writer: inout ByteWriter,
         putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
     ) -> Int {
-        // With a number that the compiler knows, the cells of a row are walked without a loop.
+        // A constant cell count lets the compiler unroll the loop.
         switch outputs.count &- (leadingKeyCount ?? 0) {
         case 1: copyRows(rows, of: 1, &writer, putKey)
         case 2: copyRows(rows, of: 2, &writer, putKey)
@@ -166,7 +166,7 @@ final class RowProjection {
         return unsafe row - first
     }
 
-    /// Appends a row; false, and nothing is written, when it is not uniform or may not be alive.
+    /// Appends a row. Returns false, without writing, if the row is not uniform or may be dead.
     func write(
         key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer,
         to writer: inout ByteWriter
@@ -183,16 +183,16 @@ final class RowProjection {
         return try pickCells(key, clustering, body, &writer)
     }
 
-    /// By the first cell it is told whether the others may be short.
+    /// Guesses from the first cell whether all cells are short.
     @inline(__always)
     private static func mayBeCopied(_ body: UnsafeRawPointer, _ byteCount: Int) -> Bool {
         guard byteCount >= 13, unsafe body.load(as: UInt8.self) <= RowFlags.marker.rawValue else { return false }
         return unsafe body.load(fromByteOffset: 12, as: UInt8.self) < 0x80
     }
 
-    /// Copies all cells at once: the head of a short one is four bytes, as the length is that the protocol has in its place.
+    /// Copies all cells at once, then overwrites each short cell's 4-byte header with the protocol's 4-byte length.
     ///
-    /// - Returns: where the room goes on; nil unless the row has just the cells that are expected, all short.
+    /// - Returns: the remaining space, or nil unless the row has exactly the expected cells and all are short.
     @inline(__always)
     private static func copyCells(
         _ body: UnsafeRawPointer, _ byteCount: Int, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
@@ -202,7 +202,7 @@ final class RowProjection {
         room.put(unsafe body + 9, count: byteCount &- 9)
         let last: UnsafeMutableRawPointer = unsafe room.place - 4
         repeat {
-            // Column, flags, length: without the column that is expected, only a short length may be left.
+            // The header is column, flags, length. After XOR with the expected column, only a short length may remain.
             let rest: UInt64 =
                 unsafe UInt64(UInt32(littleEndian: cell.loadUnaligned(as: UInt32.self))) ^ expected.pointee
             guard rest & ~0x7F00_0000 == 0 else { return nil }
@@ -214,11 +214,11 @@ final class RowProjection {
         return room
     }
 
-    /// A head, and the most that its last byte can say.
+    /// A cell header plus the largest length that its last byte can encode.
     private static var longestStep: Int { 4 + 255 }
 
-    /// The same with one look at the end instead of two for each cell. In a row that is not as expected the walk goes astray:
-    /// the room has `longestStep` to spare for each cell.
+    /// Copies all cells with one final check instead of two per cell. An unexpected row makes the walk overshoot, so
+    /// `room` must have `longestStep` spare bytes per cell.
     @inline(__always)
     private static func copyCells(
         _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
@@ -252,7 +252,7 @@ final class RowProjection {
             guard row.column < values.count else { continue }
             values[row.column] = Value(start: row.value, byteCount: row.valueByteCount, stamp: stamp)
         }
-        // Without a marker its cells may all be of columns that were dropped.
+        // Without a row marker, all its cells may belong to dropped columns.
         guard row.isAtEnd,
             row.hasMarker || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].stamp == stamp })
         else { return false }
@@ -293,14 +293,14 @@ final class RowProjection {
     private func writePart(
         _ index: Int, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ writer: inout ByteWriter
     ) throws(DecodingError) {
-        // The keys that follow each other are taken apart once.
+        // Adjacent key columns share one decoding.
         if index == 0 || outputs[index &- 1].source != .partOfKey { position.enterKeys(key, clustering) }
         try position.write(columns[index], to: &writer)
     }
 }
 
 extension ReservedRoom {
-    /// Most keys are numbers or identifiers, and two moves that overlap cost less than a call.
+    /// Most keys are numbers or UUIDs, and two overlapping moves cost less than a call.
     @inline(__always)
     fileprivate mutating func putKey(_ start: UnsafeRawPointer, count: Int) {
         guard UInt(bitPattern: count &- 8) <= 8 else { return put(start, count: count) }

@@ -3,22 +3,22 @@ import DataModel
 import Primitives
 import Storage
 
-/// Tells from the bytes of rows that a filter will not let them pass. What it cannot tell is left to the filters themselves.
+/// Rejects rows that cannot match a filter, from their raw bytes. Undecided rows go through the filters themselves.
 ///
-/// Hot: once per row of a scan that compares columns with values. It has its own copy of all that it needs, so shards that scan
-/// at the same time count no references to one plan.
+/// Hot: runs once per row of a scan that compares columns with values. It copies everything that it needs, so shards
+/// that scan concurrently do not contend on the reference count of a shared plan.
 final class RowSieve {
-    /// Numbers alone, so that a look at one retains nothing.
+    /// Holds only integers, so that reading it needs no retain.
     private struct Comparison {
         let column: Int
-        /// Which orders of a value against the wanted one pass, as bits: less, equal, greater.
+        /// A bit set of the comparison results that pass: less, equal, greater.
         let passing: UInt8
-        /// The sizes of values that are ordered as their first eight bytes are, where those differ.
+        /// The value sizes for which the first eight bytes, if they differ, determine the order.
         let byteCounts: Range<Int>
-        /// What makes these an unsigned number, and that of the wanted value.
+        /// The mask that makes those bytes compare as an unsigned integer, and the operand's masked bytes.
         let sign: UInt64
         let prefix: UInt64
-        /// Its place in `wanted`.
+        /// Its index in `wanted`.
         let place: Int
 
         init(_ column: CompiledColumn, _ comparison: ComparisonOperator, _ value: [UInt8], place: Int) {
@@ -35,11 +35,11 @@ final class RowSieve {
         }
     }
 
-    /// Ascending by column.
+    /// Sorted by column ID.
     private var comparisons: [Comparison] = []
     private var wanted: [(form: ComparableForm, value: [UInt8])] = []
 
-    /// Nil when no filter compares a regular column that is stored as it is shown.
+    /// Returns nil unless a filter compares a regular column whose values are returned exactly as stored.
     init?(_ filters: [Filter], _ bindings: Bindings) {
         for filter in filters where filter.analysis == nil && !filter.comparesAsIPv6 {
             let column: CompiledColumn = filter.column
@@ -53,7 +53,7 @@ final class RowSieve {
                 default: []
                 }
             for (comparison, expression) in checks {
-                // The filter says what is wrong with it.
+                // The filter itself reports the error.
                 guard let value = try? filter.required(expression, bindings) else { return nil }
                 comparisons.append(Comparison(column, comparison, value, place: wanted.count))
                 wanted.append((ComparableForm(column.type), value.map(\.self)))
@@ -63,14 +63,14 @@ final class RowSieve {
         comparisons.sort { $0.column < $1.column }
     }
 
-    /// How many rows at the front are alive, without a tombstone, and not wanted.
+    /// Returns the number of leading rows that are live, have no tombstone, and fail a comparison.
     func countUnwanted(_ rows: UnsafeBufferPointer<RowBatch.Row>) -> Int {
         comparisons.withUnsafeBufferPointer { comparisons in
             rows.firstIndex { !isUnwanted($0.body, comparisons) } ?? rows.count
         }
     }
 
-    /// The head of a uniform row with a marker says all about its life, so the cells behind the one that fails are not walked.
+    /// The header of a uniform row with a marker determines its liveness, so cells after the failing one are skipped.
     @inline(__always)
     private func isUnwanted(_ body: UnsafeRawBufferPointer, _ comparisons: UnsafeBufferPointer<Comparison>) -> Bool {
         guard var row = UniformRow(body), row.hasMarker else { return false }
@@ -84,7 +84,7 @@ final class RowSieve {
         return false
     }
 
-    /// - Parameter value: has more than eight bytes of its row before it.
+    /// - Parameter value: must be preceded by more than eight bytes of its row.
     @inline(__always)
     private func passes(_ value: UnsafeRawPointer, _ byteCount: Int, _ comparison: Comparison) -> Bool {
         if comparison.byteCounts.contains(byteCount), byteCount > 0 {

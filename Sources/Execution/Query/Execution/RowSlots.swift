@@ -2,13 +2,13 @@ import CQL
 import DataModel
 public import Primitives
 
-/// What a decoded row has in one column.
+/// The value of one column in a decoded row.
 public struct SlotValue: Sendable {
-    /// Where the value's bytes are: −1 for no value, else an offset into the row, or into `assembled`.
+    /// The offset of the value in the row or in `assembled`, or -1 if there is no value.
     public var offset: Int
     public var byteCount: Int
     public var isAssembled: Bool
-    /// Of the cell, or of the latest live element.
+    /// The timestamp of the cell, or of the latest live element.
     public var timestamp: Int64
     /// When the cell expires, in seconds; `.max` when it does not.
     public var expires: Int64
@@ -18,17 +18,17 @@ public struct SlotValue: Sendable {
     public var hasValue: Bool { offset >= 0 }
 }
 
-/// The columns of one row as a client sees them at one moment: tombstones and expired cells gone, the cells of a
-/// multi-cell column put together into one value.
+/// The columns of one row as a client sees them at a given time. Tombstones and expired cells are omitted, and the
+/// cells of a multi-cell column are assembled into one value.
 ///
-/// Owned by whoever reads rows and filled again for each row, so that reading allocates nothing once it is warm.
+/// The reader owns it and refills it for each row, so reading allocates nothing once the buffers are large enough.
 ///
-/// Hot: once per row that is read.
+/// Hot: runs once per row read.
 public final class RowSlots {
     public private(set) var values: [SlotValue]
     /// Values of multi-cell columns, in the encoding of the native protocol.
     public private(set) var assembled = ByteWriter.unallocated()
-    /// Whether anything of the row is alive: its marker, or any cell.
+    /// Whether the row marker or any cell is live.
     public private(set) var isLive = false
     /// Dead cells that are not past `gc_grace_seconds`.
     public private(set) var tombstoneCount = 0
@@ -36,17 +36,17 @@ public final class RowSlots {
     private let columns: [CompiledColumn]
     private let slotByID: [Int]
     private var row = UnsafeRawBufferPointer(start: nil, count: 0)
-    // The multi-cell column that is being put together.
+    // The multi-cell column that is being assembled.
     private var openSlot = -1
     private var openCount = 0
     private var openStart = 0
-    /// Whether keys have decimals in them, which rows keep beside the keys as they were written.
+    /// Whether keys contain decimals, so that rows also store the keys as they were written.
     private let keepsWritten: Bool
-    /// By path in the hidden column.
+    /// The keys as they were written, by cell path in the hidden column.
     private var written: [[UInt8]: [UInt8]] = [:]
-    /// Columns whose values an earlier release has kept in the order in which clients had sent them.
+    /// The columns whose sets and maps an earlier release stored unsorted, as clients sent them.
     private let unordered: [Int]
-    /// Whether cells of columns that came back may be older than that.
+    /// Whether a column was dropped and added again, so that cells may predate the drop.
     private let hasReturned: Bool
     private let visibility: ViewVisibility?
     private let needsSecondPass: Bool
@@ -66,7 +66,6 @@ public final class RowSlots {
         self.needsSecondPass = visibility != nil || !unordered.isEmpty
     }
 
-    /// Forgets the last row.
     public func clear() {
         for index in values.indices { values[index] = .none }
         assembled.removeAll(keepingAtMost: 16 << 10)
@@ -75,7 +74,7 @@ public final class RowSlots {
         row = UnsafeRawBufferPointer(start: nil, count: 0)
     }
 
-    /// Decodes a row; its bytes must stay where they are until the next call.
+    /// Decodes a row. Its bytes must remain valid until the next call.
     public func fill(_ bytes: UnsafeRawBufferPointer, now: Int64) throws(DecodingError) {
         clear()
         row = bytes
@@ -110,10 +109,10 @@ public final class RowSlots {
         for slot in unordered where values[slot].hasValue { putInOrder(slot) }
     }
 
-    /// The second before which tombstones are past their grace.
+    /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
     func graceStart(at now: Int64) -> Int64 { now &- graceSeconds }
 
-    /// Whether the last row, which is dead, counts as a tombstone itself.
+    /// Returns whether the current row, which is dead, itself counts as a tombstone.
     func isTombstone(at now: Int64) throws(DecodingError) -> Bool {
         if row.isEmpty { return true }
         let span = unsafe RawSpan(_unsafeBytes: row)
@@ -121,10 +120,10 @@ public final class RowSlots {
         return reader.isTombstone(since: graceStart(at: now))
     }
 
-    /// Decodes the first cells as long as they live for ever, have the row's timestamp and are whole columns: in most rows
-    /// that is all of them, and it costs a fraction of what `RowReader` takes.
+    /// Decodes the leading cells that have no TTL, no cell path and the row's timestamp. That covers all cells of most
+    /// rows, at a fraction of the cost of `RowReader`.
     ///
-    /// - Returns: where the first cell is that is not like that; the end when there is none.
+    /// - Returns: the offset of the first other cell, or the end of the row.
     private func fillPlain(_ bytes: UnsafeRawBufferPointer, from start: Int, _ timestamp: Int64) -> Int {
         guard let base = bytes.baseAddress else { return start }
         let end: Int = bytes.count
@@ -134,7 +133,7 @@ public final class RowSlots {
             values.withUnsafeMutableBufferPointer { values in
                 while end &- offset >= 4 {
                     let head = UInt32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
-                    // The column, no flag, and a length of one byte or two.
+                    // The column ID, no flags, and a length of one or two bytes.
                     guard head & 0xFF00 == 0 else { return }
                     var length = Int(head & 0xFF)
                     var place: Int = offset &+ 4
@@ -158,7 +157,7 @@ public final class RowSlots {
         return offset
     }
 
-    /// Appends a value as the protocol has it: its length, −1 for none, and its bytes.
+    /// Appends a value in protocol format: its length (-1 for null), then its bytes.
     func write(_ slot: Int, to output: inout ByteWriter) {
         let value: SlotValue = values[slot]
         guard value.hasValue else { return output.write(Int32(-1)) }
@@ -174,7 +173,7 @@ public final class RowSlots {
         let value: UnsafeRawBufferPointer = bytes(slot)
         let form: ComparableForm = columns[slot].form
         guard !form.isNormal(unsafe RawSpan(_unsafeBytes: value)),
-            let normal = try? form.normal(unsafe RawSpan(_unsafeBytes: value))  // else it is shown as it is
+            let normal = try? form.normal(unsafe RawSpan(_unsafeBytes: value))  // otherwise it is returned as stored
         else { return }
         values[slot].offset = assembled.count
         values[slot].byteCount = normal.count
@@ -193,12 +192,12 @@ public final class RowSlots {
         }
     }
 
-    /// The value of a clustering column as it was written; nil when the row does not keep it.
+    /// Returns a clustering value as it was written, or nil if the row does not store it.
     func written(of column: CompiledColumn) -> [UInt8]? {
         keepsWritten && !row.isEmpty ? written[HiddenColumn.path(ofKey: column.definition.position)] : nil
     }
 
-    /// The row that was decoded last; its bytes stay where they are until the next one.
+    /// The most recently decoded row. Valid until the next row is decoded.
     var rowBytes: UnsafeRawBufferPointer { row }
 
     /// The bytes of a value; valid until the next row. Empty for no value.
@@ -219,7 +218,7 @@ public final class RowSlots {
 
     // MARK: Multi-cell columns
 
-    /// A counter's cell holds the parts of every node; clients see their sum.
+    /// A counter cell holds every node's contribution. Clients see the sum.
     private func openCounter(_ cell: Cell, _ slot: Int, _ span: RawSpan) throws(DecodingError) {
         closeMultiCell()
         let context = span.extracting(cell.valueOffset..<(cell.valueOffset + cell.valueByteCount))
@@ -257,7 +256,7 @@ public final class RowSlots {
             }
             assembled.writeElement(value)
         default:
-            // Fields that were never written come as nulls in between.
+            // Fields that were never written become nulls.
             let index: Int = path.byteCount == 2 ? path.withUnsafeBytes { Int($0[0]) << 8 | Int($0[1]) } : openCount
             while openCount < index {
                 assembled.writeNullElement()

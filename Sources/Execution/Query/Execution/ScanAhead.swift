@@ -5,18 +5,18 @@ import Primitives
 import Storage
 import Synchronization
 
-/// Has later shards scan their part of a page while an earlier one still does: those that the page is expected to get through,
-/// as with a filter that few rows pass. A page that one shard fills costs the others nothing.
+/// Scans later shards concurrently with the current one when the page is expected to need all their rows, as with a
+/// selective filter. A page that one shard fills costs the other shards nothing.
 ///
-/// `Sendable` is unchecked because what changes goes from shard to shard with the page, and is used by one at a time.
+/// `Sendable` is unchecked because its mutable state moves with the page, and only one shard uses it at a time.
 final class ScanAhead: @unchecked Sendable {
     private let read: SelectRead
     private let command: ReadCommand
     private let group: ShardGroup
     private let trace: RequestTrace?
-    /// By shard; a part is nil when its shard has more rows than could be of use.
+    /// The scans by shard. A scan returns nil if its shard has more rows than the page can use.
     private var parts: [Int: LoopWork<SelectRun?, any Error>] = [:]
-    /// The first shard that has not begun.
+    /// The first shard whose scan has not started.
     private var next = 0
     private let isOver = Atomic(false)
 
@@ -27,7 +27,7 @@ final class ScanAhead: @unchecked Sendable {
         self.trace = trace
     }
 
-    /// Lets further shards begin, by what the page has when it stands in `shard`.
+    /// Starts further shards, based on the page's progress while it is reading `shard`.
     func look(from shard: Int) {
         let (run, first): (SelectRun, Token) = (read.run, command.partitions.start.token)
         let last: Int = command.partitions.shards(group.slices).upperBound
@@ -53,14 +53,14 @@ final class ScanAhead: @unchecked Sendable {
         }
     }
 
-    /// Adds all rows of a shard to the page; false when the shard has to be read in order after all. So it is after a failure
-    /// too, which may lie beyond the end of the page, and comes again if it does not.
+    /// Adds all rows of a shard to the page. Returns false if the shard has to be read in order instead. That includes
+    /// failures, which may be beyond the end of the page and otherwise recur.
     func take(_ shard: Int) async throws -> Bool {
         guard let part = try? await parts.removeValue(forKey: shard)?.value(), part.rowCount < read.run.missingRowCount
         else { return false }
         return try read.run.take(part, isCut: false)
     }
 
-    /// Stops the shards that the page has not come to.
+    /// Cancels the scans of shards that the page did not reach.
     func end() { isOver.store(true, ordering: .relaxed) }
 }

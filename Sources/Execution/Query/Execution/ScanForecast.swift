@@ -1,20 +1,21 @@
 import DataModel
 
-/// How far round the ring a page of a scan will get, judged by what it has found so far: tokens are hashes, so rows lie evenly.
+/// Predicts how far around the ring a scan page will reach, from the rows found so far. Tokens are hashes, so rows are
+/// spread evenly.
 ///
 /// A pure value.
 struct ScanForecast {
-    /// From where the page began to where it stands.
+    /// The tokens from the start of the page to its current position.
     let covered: ClosedRange<Token>
     let rowCount: Int
     let byteCount: Int
-    /// The rows that the page still has room for.
+    /// The number of rows still needed to fill the page.
     let missingRowCount: Int
 
-    /// Whether the page will most likely take all rows of some later tokens, and these have less than so many bytes.
+    /// Returns whether the page will probably include all rows of a later token range, and they fit in `byteLimit`.
     func takesAll(of tokens: ClosedRange<Token>, byteLimit: Int) -> Bool {
         let width: Double = ScanForecast.width(covered.lowerBound, covered.upperBound)
-        // One more than were found: where there was none, the next may be just ahead.
+        // Add one row: even if none was found, the next may be just ahead.
         let expected: Double = Double(rowCount + 1) * ScanForecast.width(covered.upperBound, tokens.upperBound) / width
         let bytes: Double = Double(byteCount) * ScanForecast.width(tokens.lowerBound, tokens.upperBound) / width
         return expected < Double(missingRowCount) && bytes < Double(byteLimit)

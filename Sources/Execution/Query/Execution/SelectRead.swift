@@ -5,16 +5,16 @@ import Environment
 import Primitives
 import Storage
 
-/// The reads that a SELECT comes to, and the page that they fill.
+/// The read commands of a SELECT, and the page that they fill.
 final class SelectRead: @unchecked Sendable {
-    // Unchecked: handed from shard to shard by the one task that runs the request.
+    // `Sendable` is unchecked: the single task that runs the request hands it from shard to shard.
     let run: SelectRun
     private(set) var commands: [ReadCommand] = []
-    /// Whether the last command ends inside of a partition, of which later ones may have more.
+    /// Whether the last command ends inside a partition that later commands may continue.
     private(set) var endsInside = false
-    /// Whether all of the result was read.
+    /// Whether the entire result has been read.
     var isComplete = false
-    /// Whether a scan may read this node's copy without pages and digests, where its level needs no other; and whether it does.
+    /// Whether a scan may, and does, read the local replica without pages and digests if its level allows.
     var mayScanOwnCopy = false
     var scansOwnCopy = false
     private let plan: SelectPlan
@@ -22,21 +22,20 @@ final class SelectRead: @unchecked Sendable {
     /// The statement's LIMIT. Each run of a hybrid search keeps more rows.
     let resultLimit: Int
     let consistency: Consistency
-    /// When the client stops waiting.
     let deadline: Deadline
     let cancellation: ReadCancellation?
     private let host: Host
 
     var isEmpty: Bool { commands.isEmpty }
 
-    /// The partition whose rows were read last; of a read that has none yet, the one that it wants.
+    /// The key of the last partition read or, before any row has been read, of the requested partition.
     var lastPartitionKey: [UInt8] {
         if !run.lastPartitionKey.isEmpty { return run.lastPartitionKey }
         if case .one(_, let key)? = commands.first?.partitions { return key }
         return []
     }
 
-    /// - Parameter byText: the read of a hybrid search that ranks by text, if this is the one that ranks by vector.
+    /// - Parameter byText: for the vector-ranked read of a hybrid search, its text-ranked counterpart.
     init(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, tombstones: TombstoneLimit,
         _ timeouts: RequestTimeouts, _ host: Host, besides byText: SelectRead? = nil
@@ -87,7 +86,7 @@ final class SelectRead: @unchecked Sendable {
             }
             try addPartitions(keys, slices, resuming)
         } else {
-            // The only row of a partition is all of it, and whole partitions are read by the batch.
+            // Without clustering columns a row is its entire partition, and entire partitions are read in batches.
             let wanted: [ClusteringSlice] = plan.isScan && plan.table.clustering.isEmpty ? [.everything] : slices
             try addRange(try plan.restrictions.tokenRange(bindings), wanted, resuming)
         }
@@ -95,7 +94,7 @@ final class SelectRead: @unchecked Sendable {
 
     /// The largest LIMIT of a top-k query.
     private static let rankedLimit: Int = 1_000
-    /// The least number of rows that each ranking of a hybrid search contributes.
+    /// The minimum number of rows that each ranking of a hybrid search contributes.
     private static let fusedCount: Int = 100
 
     private static func checkSorting(_ plan: SelectPlan, limit: Int, pageSize: Int) throws(CQLError) {
@@ -171,7 +170,7 @@ final class SelectRead: @unchecked Sendable {
             partitions: partitions, slices: slices, isReversed: plan.isReversed, columns: plan.wantedColumns)
     }
 
-    /// What is left of slices once the row at `mark` has been returned.
+    /// Returns the part of the slices that follows the row at `mark`.
     private func rest(of slices: [ClusteringSlice], after mark: [UInt8]) -> [ClusteringSlice] {
         let left =
             plan.isReversed
@@ -180,16 +179,16 @@ final class SelectRead: @unchecked Sendable {
         return Restrictions.intersection(slices, [left])
     }
 
-    /// Replaces what is read; what was taken stays.
+    /// Replaces the commands to read, and keeps the rows collected so far.
     func begin(_ commands: [ReadCommand], endsInside: Bool) {
         self.commands = commands
         self.endsInside = endsInside
     }
 
-    /// How many commands may be read beside each other.
+    /// The number of leading commands that may be read concurrently.
     var readAheadEnd: Int { commands.count - (endsInside ? 1 : 0) }
 
-    /// Whether the partitions from this one on may be read at the same time: their rows do not depend on each other.
+    /// Returns whether the partitions from this index on are independent, and so may be read concurrently.
     func canReadAhead(from place: Int) -> Bool {
         guard !plan.isAggregate, !plan.sortsRows, readAheadEnd - place > 1,
             place > 0 || !isResuming && !run.isInsidePartition
@@ -200,7 +199,7 @@ final class SelectRead: @unchecked Sendable {
         return false
     }
 
-    /// Whether a command is a range whose shards can each aggregate their own rows.
+    /// Returns whether a command is a range whose shards can aggregate their rows independently.
     func canAggregateByShard(_ place: Int) -> Bool {
         guard case .range = commands[place].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
             return false
@@ -208,30 +207,30 @@ final class SelectRead: @unchecked Sendable {
         return !run.isInsidePartition && run.group?.isDivisible ?? false
     }
 
-    /// Whether a command is a range whose shards can each find their rows without knowing those before them.
+    /// Returns whether a command is a range whose shards can be scanned independently.
     func canScanByShard(_ command: ReadCommand) -> Bool {
         guard case .range = command.partitions else { return false }
         return commands.count == 1 && !plan.isAggregate && !plan.sortsRows && !endsInside && !run.isInsidePartition
     }
 
-    /// Takes all that a cursor has, waiting for the disk where that is needed; true when the page is full.
+    /// Consumes a cursor, waiting for the disk as needed. Returns true if the page is full.
     ///
-    /// - Parameter loop: the loop of the cursor's shard, where the caller is.
+    /// - Parameter loop: the event loop of the cursor's shard, on which the caller runs.
     func drive(_ cursor: ReadCursor, on loop: any Loop) async throws -> Bool {
         try await drive(run, cursor, on: loop)
     }
 
-    /// As `drive`, for a part of the result that is put together later.
+    /// Consumes a cursor into `run`, which may be a part of the result that is merged later.
     ///
     /// - Parameters:
-    ///   - endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
-    ///   - beforeWaiting: called whenever others on the loop are about to have their turn.
+    ///   - endsInside: whether the cursor ends inside a partition that a later cursor continues.
+    ///   - beforeWaiting: called before each yield to the event loop.
     func drive(
         _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false,
         beforeWaiting: () throws -> Void = {}
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
-        // Many small partitions can use up the time without one of them pausing.
+        // Many small partitions can exhaust the timeout without any of them yielding.
         if plan.callsUserFunctions, deadline.hasPassed(host.time) { throw timeout }
         while true {
             #if PLANTS
@@ -242,7 +241,7 @@ final class SelectRead: @unchecked Sendable {
             switch progress {
             case .finished, .pageIsFull:
                 noteEnd(of: cursor, run, rowCount, tombstoneCount)
-                // The last row was costly, and the next cursor may follow at once.
+                // Yield if the last row was expensive, because the next cursor may follow immediately.
                 if run.takeWorkSteps() >= SelectRun.stepsInATurn { await Task.yield() }
                 return progress == .pageIsFull
             case .pausing:
@@ -265,7 +264,7 @@ final class SelectRead: @unchecked Sendable {
         cursor.noteEnd(rows: run.rowCount - rowCount, tombstones: run.tombstoneCount - tombstoneCount)
     }
 
-    /// Returns once what was read is durable up to a place in the log: before that nobody is to see it.
+    /// Waits until the commit log is durable up to `position`. No client may see the data before that.
     func waitUntilDurable(_ position: LogPosition, in replica: ReplicaShard) async throws {
         if replica.store.log.acknowledgeable >= position { return }
         let isDurable: Bool? = try await host.within(deadline.left(host.time), on: replica.store.loop, "read") {
@@ -275,7 +274,7 @@ final class SelectRead: @unchecked Sendable {
         if isDurable == nil { throw timeout }
     }
 
-    /// `Sendable` is unchecked because the cursor stays on its loop, and whoever lends it does not touch it meanwhile.
+    /// `Sendable` is unchecked because the cursor stays on its event loop, and the lender does not use it meanwhile.
     private struct LentCursor: @unchecked Sendable {
         let cursor: ReadCursor
     }

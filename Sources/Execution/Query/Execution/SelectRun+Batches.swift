@@ -3,15 +3,15 @@ import DataModel
 import Primitives
 import Storage
 
-/// Rows that a cursor hands over by the batch. They come to what steps would come to, and where they are only to be shown
-/// or counted that is done for many at once.
+/// Batched row processing. The result is the same as stepping row by row, but rows that are only returned or counted
+/// are handled in bulk.
 extension SelectRun {
-    /// Where rows have to be merged, asking for a batch costs more than it brings: it is done this seldom then.
+    /// The maximum number of steps between batch attempts. Batches cost more than they save when rows must be merged.
     private static let longestBatchPause = 64
 
-    /// Takes the next batch of a cursor; nil when the read goes on.
+    /// Consumes the cursor's next batch. Returns nil if the read continues.
     ///
-    /// - Parameter stepCount: grows by about as many steps as take the same time.
+    /// - Parameter stepCount: increased by the approximate cost of the batch, in cursor steps.
     func takeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
         try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : batchRowLimit, now: now)
@@ -47,14 +47,14 @@ extension SelectRun {
         return nil
     }
 
-    /// Empties the work meter into steps. A batch cannot pause, so a costly row ends the use of batches.
+    /// Resets the work meter and returns its cost in steps. A batch cannot yield, so an expensive row disables batches.
     func takeWorkSteps() -> Int {
         let count: Int = bindings.work.reset() >> 13
         if count >= SelectRun.stepsInATurn { stepsUntilBatch = .max }
         return count
     }
 
-    /// Takes the first rows, as many as need nothing done to each, and says how many.
+    /// Consumes the leading rows that need no per-row processing, and returns their number.
     private func takeTogether(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
         var count = 0
         if let group {
@@ -80,7 +80,7 @@ extension SelectRun {
         return count
     }
 
-    /// Makes room for the rest of a page that turns out to be a long one, so that it is not copied again and again.
+    /// Reserves capacity for the rest of a long page, to avoid copying it repeatedly.
     private func reserve(rowCount count: Int) {
         guard rowCount >= 64, case let each = rows.count / rowCount, rows.capacityByteCount - rows.count < count * each
         else { return }
@@ -89,7 +89,7 @@ extension SelectRun {
 }
 
 extension SelectPlan {
-    /// The most rows of a batch, which cannot pause; 0 if a row can cost much more than reading it.
+    /// The maximum number of rows per batch, which cannot yield. 0 if a row can cost much more than reading it.
     var batchRowLimit: Int {
         if callsUserFunctions { return 0 }
         // Batches bypass `ViewVisibility`.

@@ -3,18 +3,18 @@ import DataModel
 import Environment
 import Primitives
 
-/// Runs for single partitions, or for the shards of a range, that were read at the same time, and what becomes of them.
+/// Partial runs for partitions or shards that are read concurrently, and how they are merged.
 extension SelectRun {
-    /// The most bytes of rows that are kept of one partition or shard of several.
+    /// The maximum size of the rows that one partial run buffers.
     static var partByteCount: Int { internalLimit(1 << 20, small: 300) }
 
-    /// Of the last partition that was looked at.
+    /// The token of the last partition examined.
     var reachedToken: Token {
         func token(_ key: UnsafeRawBufferPointer) -> Token { key.isEmpty ? .minimum : Token(ofKey: key.bytes) }
         return max(token(held.key), token(lastKey.unsafeBytes), sievedToken)
     }
 
-    /// A run for one partition, which takes no more than this one could still use.
+    /// Returns a partial run, limited to the rows that this run can still use.
     func makePart() -> SelectRun {
         var bindings: Bindings = self.bindings
         bindings.work = WorkMeter()
@@ -28,7 +28,7 @@ extension SelectRun {
         return part
     }
 
-    /// Takes the rows of a partition that was read apart; false when they do not fit, and nothing was taken then.
+    /// Appends the rows of a partial run. Returns false, and appends nothing, if they do not fit.
     func take(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
         guard !isCut, part.rowCount <= remaining, pageSize == .max || rowCount + part.rowCount <= pageSize,
             rows.count + part.rows.count <= SelectRun.maximumByteCount
@@ -45,7 +45,7 @@ extension SelectRun {
         return true
     }
 
-    /// Adds what the aggregates of another run have seen, of rows behind those of this one.
+    /// Merges the aggregate state of a run whose rows follow those of this run.
     func absorb(_ part: SelectRun) throws(CQLError) {
         tombstoneCount += part.tombstoneCount
         guard let later = part.group, later.isOpen else { return }
@@ -53,7 +53,7 @@ extension SelectRun {
         mark(part.lastKey.unsafeBytes, part.lastMark.unsafeBytes)
     }
 
-    /// What the client is told of the tombstones that were passed.
+    /// Returns the client warning for a read that scanned more than `limit` tombstones.
     func tombstoneWarnings(_ text: String, limit: Int) -> [String] {
         guard tombstones.isCounted, tombstoneCount > limit else { return [] }
         let key: [UInt8] = lastPartitionKey

@@ -1,9 +1,9 @@
 import DataModel
 import Storage
 
-/// A cursor has all range tombstones of a partition at once, but only those that a page reaches count against its limit.
+/// A cursor exposes all of a partition's range tombstones, but only those that a page reaches count against its limit.
 extension SelectRun {
-    /// Takes the range tombstones of the partition that a cursor has entered.
+    /// Records the range tombstones of the partition that the cursor has entered.
     func noteRanges(of cursor: ReadCursor) {
         if rangesAhead.isEmpty, cursor.rangeDeletions.isEmpty { return }
         let graceStart: Int64 = position.regulars.graceStart(at: now)
@@ -19,7 +19,7 @@ extension SelectRun {
         }
     }
 
-    /// Counts those after the last row, unless PER PARTITION LIMIT has ended the partition.
+    /// Counts the range tombstones after the last row, unless PER PARTITION LIMIT has ended the partition.
     func countRemainingRanges() {
         if remainingInPartition > 0 { tombstoneCount += rangesAhead.count }
         rangesAhead = []

@@ -4,25 +4,25 @@ import Environment
 package import Primitives
 package import Storage
 
-/// One page of one SELECT: takes partitions and rows from cursors, filters and groups them, and writes the rows of the
+/// Builds one page of a SELECT: reads partitions and rows from cursors, filters and groups them, and encodes the
 /// result.
 ///
-/// It is handed from shard to shard while it runs, and used by one at a time.
+/// It is handed from shard to shard while it runs, and only one shard uses it at a time.
 package final class SelectRun: @unchecked Sendable {
-    // Unchecked: the one task that runs the request hands it over; see above.
+    // `Sendable` is unchecked: the single task that runs the request hands it over.
     package enum Progress {
         case finished, blocked, pageIsFull
-        /// There is more, and it is the turn of others on the loop.
+        /// More remains, but the caller must yield to the event loop.
         case pausing
     }
 
     let plan: SelectPlan
     private(set) var bindings: Bindings
     let ranking: RowRanking?
-    /// Seconds since 1970: what counts as expired.
+    /// The time at which TTLs are evaluated, in seconds since 1970.
     private(set) var now: Int64
     let position: CurrentPosition
-    /// Where all outputs are plain columns: the slots of the regular ones, −1 for others.
+    /// If all outputs are plain columns, the slot of each regular column, and -1 for other columns.
     private let plainSlots: [Int]
     private(set) var pageSize: Int
     package internal(set) var rows = ByteWriter(capacity: 512)
@@ -30,17 +30,17 @@ package final class SelectRun: @unchecked Sendable {
     var remaining: Int
     let perPartitionLimit: Int
     var remainingInPartition: Int
-    /// The partition that was begun on the page before; nil when that ended with a whole one.
+    /// The partition in which the previous page ended, or nil if it ended at a partition boundary.
     private var resumedKey: [UInt8]?
     private var isInPartition = false
     var partitionHasRows = false
-    /// Whether a cursor has ended inside the partition, and the next one may go on in it.
+    /// Whether a cursor ended inside the partition, which the next cursor may continue.
     private var isSuspended = false
-    /// Whether nothing more of the partition is wanted.
+    /// Whether the rest of the partition is skipped.
     private(set) var hasPassedPartition = false
     let held = HeldPartition()
     private(set) var group: RowGroup?
-    /// For ORDER BY over several partitions: rows of the result, with what decides about their order.
+    /// For ORDER BY across partitions: the buffered result rows with their sort keys.
     var sorted: [(order: [UInt8], bytes: [UInt8])] = []
     private var sortedByteCount: Int = 0
     private var groupOrder: [UInt8] = []
@@ -48,41 +48,41 @@ package final class SelectRun: @unchecked Sendable {
     private(set) var lastMark = ByteWriter.unallocated()
     lazy var batch = RowBatch()
     private(set) lazy var batchRowLimit: Int = plan.batchRowLimit
-    /// Set where every live row is one of the result, and its columns are shown as they are.
+    /// Set if every live row is returned and its columns need no transformation.
     private(set) lazy var projection: RowProjection? =
         plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
     private(set) lazy var sieve: RowSieve? = RowSieve(plan.restrictions.filters, bindings)
-    /// Not lazy: several shards read it at once, for their parts.
+    /// Not lazy, because several shards read it concurrently for their partial runs.
     let analyzedFilters: [AnalyzedFilter?]
     let membershipFilters: [MembershipFilter?]
-    /// The steps that text analysis has cost in this turn.
+    /// The cost of text analysis since the last yield, in steps.
     var analysisStepCount: Int = 0
-    /// Of the last partition that the sieve has passed over as a whole.
+    /// The token of the last partition that `sieve` skipped entirely.
     var sievedToken: Token = .minimum
-    /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
+    /// The steps until the next batch attempt, and the backoff if that attempt returns no batch.
     var stepsUntilBatch = 4
     var batchPause = 1
     package internal(set) var tombstoneCount = 0
-    /// The range tombstones of the partition that the read has not reached, the next one last.
+    /// The partition's range tombstones that the read has not reached, with the next one last.
     var rangesAhead: [RangeDeletion] = []
-    /// Steps that each partition costs besides its rows.
+    /// The cost of each partition in steps, excluding its rows.
     var partitionStepCount: Int = 0
     let tombstones: TombstoneLimit
-    /// An aggregate reads as many rows as there are, in pages that only it sees, and the limit is one of pages: how many
-    /// tombstones there were before the present one, and how many rows it has.
+    /// An aggregate reads its rows in internal pages, and the tombstone limit applies per page. These count the
+    /// tombstones before the current internal page, and the rows in it.
     private var earlierTombstoneCount = 0
     private var innerPageRowCount = 0
     /// The client's page size, if that is less than `largestInnerPageSize`.
     var innerPageSize: Int
     static var largestInnerPageSize: Int { internalLimit(5_000, small: 5) }
-    /// Whether the limit of tombstones is held here; replicas that are asked for pages hold it by themselves.
+    /// Whether this run enforces the tombstone limit. Replicas that serve page requests enforce it themselves.
     var checksTombstones = true
-    /// Bytes of rows with which a page counts as full.
+    /// The size in bytes at which a page is full.
     let pageByteCount: Int
 
     /// The largest result of one page, in bytes.
     static let maximumByteCount = 256 << 20
-    /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
+    /// The number of cursor steps between yields to the event loop: well below 0.1 ms of work for small rows.
     static var stepsInATurn: Int { internalLimit(128, small: 7) }
 
     init(
@@ -110,7 +110,7 @@ package final class SelectRun: @unchecked Sendable {
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
     }
 
-    /// Begins the first page of another request with the same plan, which shows every row and needs no values for that.
+    /// Resets the run for the first page of another request. The plan must return every row and need no bound values.
     func restart(nowMicroseconds: Int64, limit: Int, pageSize: Int) {
         bindings.nowMicroseconds = nowMicroseconds
         now = bindings.nowSeconds
@@ -120,7 +120,7 @@ package final class SelectRun: @unchecked Sendable {
         (rowCount, tombstoneCount, isInPartition, stepsUntilBatch, batchPause) = (0, 0, false, 1, 1)
     }
 
-    /// Gives back the memory that large rows have needed, in a run that is kept.
+    /// Releases the memory that large rows needed, in a run that is kept for reuse.
     func forgetRows() {
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         held.hold(key: nothing, staticRow: nothing)
@@ -131,15 +131,15 @@ package final class SelectRun: @unchecked Sendable {
 
     var lastPartitionKey: [UInt8] { lastKey.array() }
 
-    /// Counts tombstones that replicas have read for a page, and that no cursor here comes to.
+    /// Counts tombstones that replicas scanned but omitted from their pages.
     func noteTombstones(_ count: Int) { tombstoneCount += count }
 
-    /// Whether the limit is reached, so that nothing more has to be read.
+    /// Whether the LIMIT has been reached.
     package var isDone: Bool { remaining <= 0 }
 
-    /// Takes what the cursor has until it ends, blocks, the page is full, or a turn is over.
+    /// Consumes the cursor until it ends or blocks, the page is full, or it is time to yield.
     ///
-    /// - Parameter endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
+    /// - Parameter endsInside: whether the cursor ends inside a partition that a later cursor continues.
     package func drive(_ cursor: ReadCursor, endsInside: Bool = false) throws -> Progress {
         var stepCount = 0
         analysisStepCount = 0
@@ -176,30 +176,30 @@ package final class SelectRun: @unchecked Sendable {
         return .pausing
     }
 
-    /// How many rows it makes sense to ask for at once.
+    /// The number of rows to ask for in one request.
     var wantedRowCount: Int {
         let isOpen: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
         let usable: Int = min(pageSize == .max ? .max : pageSize - rowCount, remaining)
         return isOpen ? SelectRun.largestInnerPageSize : min(max(1, usable), SelectRun.largestInnerPageSize)
     }
 
-    /// Whether the rows that are found say when there are enough of them.
+    /// Whether a row count (the page size or LIMIT) can end the read early.
     var endsByCount: Bool { !plan.sortsRows && (pageSize != .max || remaining < Int(Int32.max)) }
 
-    /// The rows that are still wanted.
+    /// The number of rows still needed.
     var missingRowCount: Int { min(pageSize == .max ? .max : pageSize - rowCount, remaining) }
 
-    /// The tombstones of the present page.
+    /// The number of tombstones in the current page.
     var pageTombstoneCount: Int { tombstoneCount - earlierTombstoneCount }
 
-    /// Begins the next partition or range of the statement. The limit of tombstones applies to each partition of an IN.
+    /// Starts the statement's next partition or range. The tombstone limit applies to each partition of an IN.
     func beginCommand() {
         if plan.restrictions.namesPartitions { earlierTombstoneCount = tombstoneCount }
     }
 
-    /// How many tombstones a replica may pass for `wantedRowCount` rows; nil for any number.
+    /// Returns how many tombstones a replica may scan for `wantedRowCount` rows, or nil for no limit.
     ///
-    /// A request that spans several inner pages gets the limit of each: smaller requests would slow aggregates down.
+    /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
     func replicaTombstoneLimit(after passed: Int) -> Int? {
         let laterPageCount: Int = (wantedRowCount - 1) / innerPageSize
         return tombstones.left(after: passed).map { $0 + laterPageCount * (tombstones.left(after: 0) ?? 0) }
@@ -209,7 +209,7 @@ package final class SelectRun: @unchecked Sendable {
     package var isPageFull: Bool { isFull }
 
     func enterPartition(key: UnsafeRawBufferPointer, staticRow: UnsafeRawBufferPointer) throws {
-        // Copied, because the partition is left only when the cursor already stands on what follows.
+        // Copy them, because the cursor has already advanced when the partition is left.
         held.hold(key: key, staticRow: staticRow)
         try position.enterPartition(key: held.key, staticRow: held.staticRow, now: now)
         isInPartition = true
@@ -222,7 +222,7 @@ package final class SelectRun: @unchecked Sendable {
         tombstoneCount += position.statics.tombstoneCount
     }
 
-    /// Goes on with the partition in which the last cursor ended.
+    /// Continues the partition in which the last cursor ended.
     private func resume(_ cursor: ReadCursor) {
         isSuspended = false
         if hasPassedPartition { cursor.skipPartition() } else { noteRanges(of: cursor) }
@@ -234,22 +234,22 @@ package final class SelectRun: @unchecked Sendable {
         cursor.skipPartition()
     }
 
-    /// Forgets the rows that are kept for sorting, and their tombstones, since they are going to be read again.
+    /// Discards the rows buffered for sorting and their tombstone counts, because they will be read again.
     func forgetKept() { (sorted, sortedByteCount, tombstoneCount, earlierTombstoneCount) = ([], 0, 0, 0) }
 
-    /// Whether the last cursor has ended inside of a partition, and the next one may go on in it.
+    /// Whether the last cursor ended inside a partition, which the next cursor may continue.
     var isInsidePartition: Bool { isSuspended }
 
-    /// Whether the rest of the partition in which a cursor has ended can be left unread.
+    /// Whether the rest of the partition in which the last cursor ended can be skipped.
     var needsNoMoreOfPartition: Bool { isSuspended && (hasPassedPartition || remainingInPartition <= 0) }
 
-    /// Ends the partition in which the last cursor ended, because there is nothing more of it.
+    /// Finishes the partition in which the last cursor ended, once it is known to have no more rows.
     func endPartition() throws {
         isSuspended = false
         try leavePartition()
     }
 
-    /// Takes one row; false when the page or the limit is full.
+    /// Processes one row. Returns false if the page is full or the limit is reached.
     func takeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
         -> Bool
     {
@@ -258,7 +258,7 @@ package final class SelectRun: @unchecked Sendable {
         let deadCount: Int = position.regulars.tombstoneCount
         tombstoneCount += deadCount
         if deadCount > 0 || !position.regulars.isLive {
-            // A row that was deleted as a whole has no dead cells, but is one itself.
+            // A deleted row has no dead cells, but counts as one tombstone.
             if deadCount == 0, try position.regulars.isTombstone(at: now) { tombstoneCount += 1 }
             if checksTombstones { try tombstones.check(pageTombstoneCount) }
         }
@@ -288,7 +288,7 @@ package final class SelectRun: @unchecked Sendable {
                 }
             }
             try add(to: group)
-            // Of DISTINCT, a partition is one row, however many it holds.
+            // With DISTINCT, a partition counts as one row.
             if plan.isDistinct { passPartition(cursor) }
             return true
         }
@@ -304,7 +304,7 @@ package final class SelectRun: @unchecked Sendable {
         earlierTombstoneCount = tombstoneCount
     }
 
-    /// Ends the current partition: one without rows still shows its static columns.
+    /// Finishes the current partition. A partition without rows still returns its static columns.
     func leavePartition() throws {
         guard isInPartition else { return }
         if !rangesAhead.isEmpty { countRemainingRanges() }
@@ -344,12 +344,12 @@ package final class SelectRun: @unchecked Sendable {
     // MARK: Output
 
     private func mark() {
-        // Of DISTINCT, a partition is one row: what comes next is another partition.
+        // With DISTINCT, a partition is one row, so the next page starts at the next partition.
         let isInside: Bool = position.hasRow && !plan.isDistinct
         mark(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
     }
 
-    /// Remembers where the result has come to.
+    /// Records the position of the last result row.
     func mark(_ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
         lastKey.removeAll()
         lastKey.write(key)
@@ -357,7 +357,7 @@ package final class SelectRun: @unchecked Sendable {
         lastMark.write(clustering)
     }
 
-    /// Appends the plain columns of the row that `position` stands on.
+    /// Appends the plain columns of the current row.
     func writeColumns(to writer: inout ByteWriter) throws {
         for index in 0..<plainSlots.count {
             if plainSlots[index] >= 0 {
@@ -365,7 +365,7 @@ package final class SelectRun: @unchecked Sendable {
             } else if let column = plan.plainColumns?[index] {
                 try position.write(column, to: &writer)
             }
-            // A statement may name a large column many thousand times.
+            // A statement may select a large column thousands of times.
             if writer.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
         }
     }
@@ -391,7 +391,7 @@ package final class SelectRun: @unchecked Sendable {
         mark()
     }
 
-    /// Takes the row that was written last out of the result, until all are there and can be sorted.
+    /// Moves the row that was just written from the result to the sort buffer.
     private func keep(from start: Int, order: [UInt8]) throws {
         let bytes = rows.withUnsafeBytes { [UInt8](UnsafeRawBufferPointer(rebasing: $0[start...])) }
         rows.truncate(to: start)
@@ -405,7 +405,7 @@ package final class SelectRun: @unchecked Sendable {
         if sortedByteCount > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
     }
 
-    /// Drops the kept rows beyond the limit. The sort is stable, so equal rows stay in the order in which they were read.
+    /// Sorts the buffered rows and drops those beyond the limit. Equal rows keep their read order.
     func sortAndTrim() {
         let isReversed: Bool = plan.isReversed
         sorted.sort { isReversed ? ByteOrder.precedes($1.order, $0.order) : ByteOrder.precedes($0.order, $1.order) }
@@ -413,7 +413,7 @@ package final class SelectRun: @unchecked Sendable {
         sortedByteCount = sorted.reduce(0) { $0 + $1.bytes.count }
     }
 
-    /// The columns of ORDER BY, byte-comparable; empty, and so before all others, for a partition without rows.
+    /// Returns the byte-comparable ORDER BY columns. Empty, and therefore first, for a partition without rows.
     private func rowOrder() throws -> [UInt8] {
         position.hasRow ? try position.clusteringPrefix(plan.sortedColumnCount) : []
     }
@@ -461,7 +461,7 @@ package final class SelectRun: @unchecked Sendable {
         try countRow()
     }
 
-    /// Ends the result once every cursor has ended: the last group, the sorted rows.
+    /// Completes the result after all cursors have ended, by emitting the last group and the sorted rows.
     package func finish() throws {
         if let group, plan.groupColumnCount == 0 { try emitGroup(group) }
         guard plan.sortsRows else { return }

@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// Evaluates what a selection asks for besides plain columns.
+/// Evaluates selectors other than plain columns.
 enum SelectorEvaluation {
-    /// The value for the row that `position` stands on; `aggregates` are the results of finished aggregates.
+    /// Evaluates a selector for the current row. `aggregates` holds the results of finished aggregates.
     static func value(
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
     ) throws -> [UInt8]? {
@@ -31,7 +31,7 @@ enum SelectorEvaluation {
         }
     }
 
-    /// The expression with the values of one row in the place of its columns, so that only aggregates are left open.
+    /// Substitutes one row's values for the selector's columns, so that only aggregates remain to be evaluated.
     static func fixed(
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ budget: inout ValueBudget
     ) throws -> CompiledSelector {
@@ -45,7 +45,7 @@ enum SelectorEvaluation {
         }
     }
 
-    /// The value of an expression for a group; columns that are left in it are null.
+    /// Evaluates a selector for a group. Any remaining columns are null.
     static func value(
         _ selector: CompiledSelector, _ bindings: Bindings, aggregates: [[UInt8]?]
     ) throws -> [UInt8]? {
@@ -66,7 +66,7 @@ enum SelectorEvaluation {
         }
     }
 
-    /// Refuses an argument that is bound to nothing: it is no null.
+    /// Rejects an unset argument, which is not the same as null.
     private static func checkSet(
         _ argument: CompiledSelector, of function: ScalarFunction, _ bindings: Bindings
     ) throws(CQLError) {

@@ -1,4 +1,4 @@
-/// The catalog, the request timeouts and the guardrails that are in force on one shard. Confined to its loop.
+/// The catalog, request timeouts and guardrails in effect on one shard. Confined to its event loop.
 final class ShardConfiguration {
     var catalog: Catalog
     var timeouts: RequestTimeouts

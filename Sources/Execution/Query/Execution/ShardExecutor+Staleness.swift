@@ -6,18 +6,18 @@ import Environment
 
 /// Requests on a node whose cluster metadata is out of date.
 extension ShardExecutor {
-    /// Waits for metadata that this node has heard of; returns why it did not come.
+    /// Waits for newer metadata that this node knows to exist. Returns the reason if it did not arrive.
     package func catchUp() async -> StaleMetadata? {
         replica.mayBeStale(at: time.monotonicNanoseconds) ? await group.coordination.lag.catchUp(on: loop) : nil
     }
 
-    /// Refuses a write, which might be encoded for columns that no longer exist.
+    /// Rejects a write, because it might be encoded for columns that no longer exist.
     func refuseWriteIfStale(_ context: RequestContext) throws(CQLError) {
         if let staleness = context.staleness { throw ShardExecutor.refusal(staleness) }
     }
 
-    /// Refuses what might be authorized by a permission that has been revoked. Drivers can still read the system tables
-    /// that describe the cluster, and so find another node.
+    /// Rejects a statement that a revoked permission might authorize. Drivers can still read the system tables that
+    /// describe the cluster, so they can find another node.
     func refuseAccessIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
         guard let staleness = context.staleness, staleness.affectsAccess, context.login != nil else { return }
         switch statement.plan {
@@ -27,7 +27,7 @@ extension ShardExecutor {
         }
     }
 
-    /// Drivers answer OVERLOADED by trying the next node.
+    /// Drivers respond to OVERLOADED by trying the next node.
     private static func refusal(_ staleness: StaleMetadata) -> CQLError {
         .overloaded(message: "The request was refused, because this node \(staleness.reason). Use another node.")
     }

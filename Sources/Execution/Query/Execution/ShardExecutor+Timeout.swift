@@ -9,7 +9,7 @@ import Primitives
 extension ShardExecutor {
     private static var longestTimeout: Duration { .seconds(24 * 60 * 60) }
 
-    /// The shortest of a statement's timeouts and of the one that the request has already; nil when there is none.
+    /// Returns the shortest of the statement's and the request's timeouts, or nil if there is none.
     package func requestedTimeout(
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
     ) throws(CQLError) -> Duration? {
@@ -43,13 +43,13 @@ extension ShardExecutor {
 }
 
 extension Host {
-    /// How much later than the deadline a request is abandoned, so that an error that counts the replicas comes first.
+    /// The delay after the deadline before a request is abandoned, so that an error with replica counts arrives first.
     private static var timeoutGrace: Duration { .milliseconds(20) }
 
-    /// Runs work whose steps have limits of their own, such as rounds of Paxos or waits for the commit log, and stops
-    /// waiting for it after `timeout`. The work then goes on until those limits.
+    /// Runs work whose steps have their own timeouts, such as Paxos rounds or commit log waits, and stops waiting for
+    /// it after `timeout`. The work then continues until its own timeouts expire.
     ///
-    /// - Returns: nil when the time is up.
+    /// - Returns: nil on timeout.
     func abandoning<Value: Sendable>(
         after timeout: Duration, on loop: any Loop, _ work: @escaping @Sendable () async throws -> Value
     ) async throws -> Value? {

@@ -6,11 +6,10 @@ package import Environment
 import Primitives
 package import Storage
 
-/// The entry point for statements on one shard: checks them, runs the simple ones on the hot path, and hands other reads
-/// to its `ShardReader` and other writes to its `ShardWriter`.
+/// The entry point for statements on one shard. It validates them, runs simple ones on the hot path, and passes other
+/// reads to its `ShardReader` and other writes to its `ShardWriter`.
 ///
-/// `Sendable` is unchecked because everything in it is used on its loop only; whoever comes from elsewhere runs there
-/// first (`ShardGroup.run`).
+/// `Sendable` is unchecked because it is confined to its event loop. Other callers must go through `ShardGroup.run`.
 public final class ShardExecutor: @unchecked Sendable {
     package let index: Int
     package let loop: any Loop
@@ -19,41 +18,41 @@ public final class ShardExecutor: @unchecked Sendable {
     package let node: NodeContext
     package unowned let group: ShardGroup
     package let identifiers: TimeUUIDSource
-    /// Brings reads and writes to the replicas.
+    /// Coordinates reads and writes with the replicas.
     public let coordination: ShardCoordination
-    /// This node as a replica, on this shard.
+    /// This shard's replica role.
     public let replica: ReplicaShard
     package var statements: StatementCache
     let placements: PlacementCache
     private(set) var readTimeoutMilliseconds: UInt32
     private(set) var writeTimeoutMilliseconds: UInt32
-    /// What clients have asked of this shard.
+    /// Statistics of the client requests on this shard.
     public var requests = RequestStatistics()
     var timestampLimit: TimestampLimit
-    /// Whether any guardrail or rate limit concerns requests. If not, this is all that they check.
+    /// Whether any guardrail or rate limit applies to requests. If not, requests check only this flag.
     package internal(set) var isGuarded: Bool = false
-    /// The least random number that has a request not traced; 0 for no draw.
+    /// A request is traced if a random number is below this threshold. 0 disables sampling.
     package internal(set) var traceThreshold: UInt64 = 0
-    // Kept between requests so that the hot paths allocate nothing.
+    // Reused between requests so that the hot paths allocate nothing.
     var fastStatements = FastStatements()
-    /// What slices have cost since requests that came together began to run, in steps of a cursor.
+    /// The cost, in cursor steps, of the slice reads since the current group of requests started running.
     @usableFromInline var turnStepCount = 0
     let buffers = FastBuffers()
     let texts = TextStatements()
     let slices: ShardSlices
     let dataClock: DataClock
-    /// The latest timestamps that the hot path has given to partitions, by the last bits of their tokens.
+    /// The latest timestamps that the hot path has assigned, indexed by the low bits of the partition's token.
     var latestTimestamps = InlineArray<64, Int64>(repeating: 0)
     let time: any TimeSource
-    /// The statements of the hot path without their values, by the slots of their tables.
+    /// The hot-path statements with their values removed, by table slot.
     var shapes: [Int: [String]] = [:]
     let configuration: ShardConfiguration
     let proxy: ReadProxy
     let reader: ShardReader
     let writer: ShardWriter
-    /// Set once, at start.
+    /// Set once, at startup.
     package var registry: (any StatementRegistry)?
-    /// Returns the present permissions of a client. Set once, at start.
+    /// Returns a client's current permissions. Set once, at startup.
     package var renewLogin: ((Login, SocketAddress) throws -> Login)?
 
     package var catalog: Catalog { configuration.catalog }
@@ -94,7 +93,7 @@ public final class ShardExecutor: @unchecked Sendable {
         take(node.limits.guardrails)
     }
 
-    /// Gives requests from now on other time-outs.
+    /// Sets the timeouts for subsequent requests.
     package func take(_ timeouts: RequestTimeouts) {
         configuration.timeouts = timeouts
         group.coordination.transactions.sweeper.take(timeouts.paxos(requested: nil))
@@ -103,17 +102,17 @@ public final class ShardExecutor: @unchecked Sendable {
         writeTimeoutMilliseconds = UInt32(clamping: timeouts.write.clampedNanoseconds / 1_000_000)
     }
 
-    /// A timestamp for a write that brings none.
+    /// Returns a timestamp for a write that specifies none.
     package func nextTimestamp() -> Int64 { dataClock.next() }
 
-    /// The values of a request, with what its expressions need besides.
+    /// Combines a request's values with the context that its expressions need.
     package func bindings(_ values: [TermValue], _ context: RequestContext) -> Bindings {
         context.bindings(values, time, identifiers)
     }
 
     // MARK: Statements
 
-    /// Carries out a statement. Runs on this shard's loop, and comes back to it.
+    /// Executes a statement. Must be called on this shard's event loop, and resumes there.
     package func execute(
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
     ) async throws -> QueryResult {
@@ -184,7 +183,7 @@ public final class ShardExecutor: @unchecked Sendable {
         return try await modify(batch.plans.map { ($0, values) }, kind: batch.kind, context)
     }
 
-    /// Carries out one modification, or the modifications of a batch when `kind` is given.
+    /// Executes one modification, or a batch if `kind` is given.
     package func modify(
         _ statements: [(plan: ModificationPlan, values: [TermValue])], kind: BatchStatement.Kind?,
         _ context: RequestContext

@@ -7,7 +7,7 @@ import Synchronization
 
 /// All shards of a node.
 ///
-/// `Sendable` is unchecked because the list of executors is filled at start, before anybody else has the group.
+/// `Sendable` is unchecked because the list of executors is filled at startup, before the group is shared.
 public final class ShardGroup: @unchecked Sendable {
     package let engine: StorageEngine
     package let host: Host
@@ -32,7 +32,7 @@ public final class ShardGroup: @unchecked Sendable {
         }
     }
 
-    /// Of how many requests one is traced without its client having asked for it, from 0 to 1 (`settraceprobability`).
+    /// The probability, from 0 to 1, of tracing a request whose client did not ask for it (`settraceprobability`).
     package var traceProbability: Double {
         get { heldTraceProbability.withLock { $0 } }
         set {
@@ -43,7 +43,7 @@ public final class ShardGroup: @unchecked Sendable {
         }
     }
 
-    /// Runs work on a shard's loop and waits for what it comes to.
+    /// Runs work on a shard's event loop and returns its result.
     package func run<Value: Sendable>(
         on shard: Int, _ work: @escaping @Sendable (ShardExecutor) async throws -> Value
     ) async throws -> Value {
@@ -60,11 +60,11 @@ public final class ShardGroup: @unchecked Sendable {
         ) { try await work(executor) }
     }
 
-    /// Does work of one kind on several shards at once and waits for all of it, also when some of it fails.
+    /// Runs work on several shards concurrently and waits for all of them, even if some fail.
     ///
     /// - Parameters:
-    ///   - items: for each shard what it has to do; shards with nothing are left alone.
-    ///   - own: the shard that the caller runs on, which does its part itself.
+    ///   - items: the items for each shard. Shards without items are skipped.
+    ///   - own: the caller's shard, whose items run inline.
     package func run<Item: Sendable, Value: Sendable>(
         _ items: [[Item]], from own: Int,
         _ work: @escaping @Sendable (ShardExecutor, [Item]) async throws -> Value
@@ -87,7 +87,7 @@ public final class ShardGroup: @unchecked Sendable {
         return try results.map { try $0.get() }
     }
 
-    /// Gives every shard a new catalog, one after the other; returns when all have it.
+    /// Installs a new catalog on each shard in turn, and returns when all have it.
     package func publish(_ catalog: Catalog) async throws {
         try await coordination.prepare(for: catalog.schema)
         coordination.tables.take(catalog.replications)
@@ -98,7 +98,7 @@ public final class ShardGroup: @unchecked Sendable {
 }
 
 extension ShardExecutor {
-    /// Plans against another schema from now on, and forgets statements that do not hold in it.
+    /// Switches to a new catalog and evicts the statements that are invalid under it.
     func take(_ catalog: Catalog) {
         configuration.catalog = catalog
         replica.views?.take(catalog.schema)

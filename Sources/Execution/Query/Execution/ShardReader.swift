@@ -6,9 +6,9 @@ import Environment
 import Primitives
 import Storage
 
-/// Executes SELECT statements: over the replicas, or over this node's shards where it is the only replica.
+/// Executes SELECT statements, on the replicas or, if this node is the only replica, on its own shards.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class ShardReader: @unchecked Sendable {
     let index: Int
     let loop: any Loop
@@ -21,7 +21,7 @@ final class ShardReader: @unchecked Sendable {
     private let configuration: ShardConfiguration
     private let identifiers: TimeUUIDSource
 
-    /// How many partitions are read at once, on all shards together.
+    /// The number of partitions read concurrently, across all shards.
     private static let partitionWindow = 32
 
     init(
@@ -45,7 +45,7 @@ final class ShardReader: @unchecked Sendable {
         context.bindings(values, host.time, identifiers)
     }
 
-    /// Evaluates what a plan reads, and checks the consistency level.
+    /// Builds the read commands of a plan and validates the consistency level.
     func makeRead(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, besides byText: SelectRead? = nil
     ) throws -> SelectRead {
@@ -58,8 +58,8 @@ final class ShardReader: @unchecked Sendable {
     }
 
     /// - Parameters:
-    ///   - text: the statement, for the warnings that show it.
-    ///   - trustsOwnCopy: false after this node's files have failed the read.
+    ///   - text: the statement, for use in warnings.
+    ///   - trustsOwnCopy: false after a read of the local SSTables has failed.
     func select(
         _ asked: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String, trustsOwnCopy: Bool = true
     ) async throws -> QueryResult {
@@ -67,7 +67,7 @@ final class ShardReader: @unchecked Sendable {
         let bindings = self.bindings(values, context)
         let read: SelectRead = try makeRead(plan, bindings, context)
         if read.isEmpty {
-            // An aggregate has a row, of nothing too.
+            // An aggregate returns a row even for empty input.
             try read.run.finish()
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
@@ -93,8 +93,8 @@ final class ShardReader: @unchecked Sendable {
         return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + ofScores)
     }
 
-    /// Whether cleanup may have deleted rows that a read was still to take from this node. Other replicas refuse a
-    /// request that was planned with an outdated placement; this node's own copy is read without such a check.
+    /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
+    /// request planned with an outdated placement, but local reads have no such check.
     private func hasLostRanges(of table: CompiledTable, since before: Placement) -> Bool {
         guard let now = try? proxy.placements.entry(of: table).placement, now !== before else { return false }
         let local: NodeID = coordination.view.local
@@ -141,7 +141,7 @@ final class ShardReader: @unchecked Sendable {
         }
     }
 
-    /// Takes one page of what a SELECT reads.
+    /// Reads one page of stored rows.
     private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
         if let placed, read.mayScanOwnCopy {
@@ -168,16 +168,16 @@ final class ShardReader: @unchecked Sendable {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
                 if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
                 next += 1
-                // A small partition is read without a pause, however many of them an IN names.
+                // Reading a small partition never yields, and an IN can name very many.
                 if next % ShardReader.partitionWindow == 0 { await Task.yield() }
             }
         }
         read.isComplete = true
     }
 
-    /// Reads other partitions than the statement's, some of them after those before: the rows that an index has found.
+    /// Reads the given commands instead of the statement's own, for each group of rows that an index has found.
     ///
-    /// - Parameter endsInside: whether later ones may have more of the last partition.
+    /// - Parameter endsInside: whether a later call may continue the last partition.
     func read(
         _ commands: [ReadCommand], endsInside: Bool, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext
     ) async throws {
@@ -186,7 +186,7 @@ final class ShardReader: @unchecked Sendable {
         read.isComplete = false
     }
 
-    /// Takes the rows of the shards of a command one after the other; true when nothing more is wanted.
+    /// Reads a command from its shards in order. Returns true if no more rows are needed.
     private func readInOrder(
         _ read: SelectRead, _ command: ReadCommand, _ context: RequestContext?,
         endsInside: Bool = false
@@ -216,8 +216,8 @@ final class ShardReader: @unchecked Sendable {
         return false
     }
 
-    /// Reads some partitions, all shards at once, and puts their rows together in order; true when nothing more is
-    /// wanted. What does not fit into the page whole is read once more, up to where the page ends.
+    /// Reads partitions on all shards concurrently and appends their rows in order. Returns true if no more rows are
+    /// needed. A partition that does not fit in the page is read again, up to the end of the page.
     private func readAhead(_ read: SelectRead, _ plan: SelectPlan, _ window: Range<Int>, _ trace: RequestTrace?)
         async throws -> Bool
     {
@@ -236,7 +236,7 @@ final class ShardReader: @unchecked Sendable {
         }
         parts.sort { $0.place < $1.place }
         for part in parts {
-            // Tombstones after the last wanted row must not count.
+            // Tombstones after the last needed row must not count.
             let mayOvercount: Bool = part.run.tombstoneCount > 0 && part.run.rowCount >= read.run.missingRowCount
             if try read.run.take(part.run, isCut: part.isCut || mayOvercount) {
                 if read.run.isPageFull || read.run.isDone { return true }
@@ -247,7 +247,7 @@ final class ShardReader: @unchecked Sendable {
         return false
     }
 
-    /// Has all shards of a range aggregate their rows at once.
+    /// Aggregates a range on all its shards concurrently.
     private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ place: Int, _ trace: RequestTrace?)
         async throws
     {
@@ -259,11 +259,11 @@ final class ShardReader: @unchecked Sendable {
         for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) { try read.run.absorb(part.run) }
     }
 
-    /// The rows of one partition of several, or of one shard.
+    /// The partial result of one partition or one shard.
     private struct PartitionPart: Sendable {
         let place: Int
         let run: SelectRun
-        /// Whether the partition has more rows than could be of use.
+        /// Whether the partition has more rows than the page can use.
         let isCut: Bool
     }
 
@@ -283,18 +283,18 @@ final class ShardReader: @unchecked Sendable {
                 isCut = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
             } catch {
                 if plan.isAggregate { throw error }
-                // The cause may lie beyond the end of the page. If not, the read in order fails too.
+                // The cause may be beyond the end of the page. If not, the sequential read fails too.
                 let unread: ArraySlice<Int> = places.dropFirst(parts.count)
                 return parts + unread.map { PartitionPart(place: $0, run: read.run.makePart(), isCut: true) }
             }
             try await waitUntilDurable(read, cursor.lastPosition)
-            // A part that was cut is read again, so its rows, which may be very large, are not kept.
+            // A truncated part is read again, so drop its rows, which may be very large.
             parts.append(PartitionPart(place: place, run: isCut ? read.run.makePart() : run, isCut: isCut))
         }
         return parts
     }
 
-    /// Reads this shard's part; true when the page is full.
+    /// Reads this shard's part of a command. Returns true if the page is full.
     func fill(
         _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false,
         beforeWaiting: () throws -> Void
@@ -311,7 +311,7 @@ final class ShardReader: @unchecked Sendable {
         return isFull
     }
 
-    /// Returns once what was read is durable up to a place in the log.
+    /// Waits until the commit log is durable up to `position`.
     private func waitUntilDurable(_ read: SelectRead, _ position: LogPosition) async throws {
         do {
             try await read.waitUntilDurable(position, in: coordination.replica)

@@ -6,16 +6,16 @@ import Environment
 import Primitives
 import Storage
 
-/// Logged batches over several partitions.
+/// Multi-partition logged batches.
 extension ShardWriter {
-    /// Has a batch kept by other nodes until all of it is written, so that it happens as a whole or not at all.
+    /// Stores a batch in the batch log of other nodes until it is fully written, which makes it atomic.
     func writeLogged(
         _ works: [PartitionWork], _ level: Consistency, _ ticket: WriteTicket, _ deadline: Deadline,
         _ trace: RequestTrace?
     ) async throws {
         let writes: [PartitionWrite] = try await encoded(works, level, deadline, trace)
         let limit: Int = store.log.mutationLimit
-        // Whoever keeps the batch does so in one mutation.
+        // The batch log stores the batch as one mutation.
         let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
         guard byteCount <= limit else { throw StorageError.tooLarge(byteCount: byteCount, limit: limit) }
         do {
@@ -25,7 +25,7 @@ extension ShardWriter {
         } catch { throw coordination.view.told(error) }
     }
 
-    /// The mutations of a batch; those that depend on what is stored are made where that can be read.
+    /// Encodes a batch's mutations. Those that need a read-before-write are encoded on their partition's shard.
     private func encoded(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {
@@ -41,8 +41,8 @@ extension ShardWriter {
         return writes + read.flatMap { $0 }
     }
 
-    /// Nobody is kept from the partitions until the batch is written, as nobody who comes to another node would be: batches
-    /// that hold some partitions while they wait for others could wait for each other.
+    /// The partitions are not locked until the batch is written. Locks would not stop other coordinators, and batches
+    /// that hold some partitions while waiting for others could deadlock.
     private func encodedAfterReading(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {

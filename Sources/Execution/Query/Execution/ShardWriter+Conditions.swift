@@ -6,7 +6,7 @@ import Environment
 import Primitives
 import Storage
 
-/// At which levels a lightweight transaction is decided, and what was decided is written.
+/// The serial and commit consistency levels of a lightweight transaction.
 struct DecisionLevels: Sendable {
     let serial: Consistency
     let commit: Consistency
@@ -20,7 +20,7 @@ struct DecisionLevels: Sendable {
 ///
 ///     statements ─▶ shard of the partition ─▶ PaxosCoordinator ─▶ rows found ─▶ ConditionDecision ─▶ mutation
 extension ShardWriter {
-    /// Carries out statements of which at least one has a condition.
+    /// Executes statements of which at least one has a condition.
     func modifyConditionally(
         _ works: [PartitionWork], isBatch: Bool, _ context: RequestContext
     ) async throws -> QueryResult {
@@ -52,8 +52,8 @@ extension ShardWriter {
         }
     }
 
-    /// Checks the conditions and writes when all hold; nobody else does so in this partition meanwhile. On the shard of
-    /// the partition.
+    /// Evaluates the conditions and writes if all hold, serialized with the partition's other lightweight transactions.
+    /// Runs on the partition's shard.
     private func decideHere(
         _ work: PartitionWork, isBatch: Bool, _ levels: DecisionLevels, _ trace: RequestTrace?
     ) async throws -> QueryRows {
@@ -64,7 +64,7 @@ extension ShardWriter {
         let afterRanges: Int64 = try await timeAfterRanges(work, levels, trace)
         let now: Int64 = host.time.wallSeconds
         let keys: [[UInt8]] = try work.clusteringKeys()
-        // Where only static columns matter, the first row is what a client is shown of the partition.
+        // If only static columns matter, the result shows the partition's first row.
         let wantsFirst: Bool = keys.isEmpty && !work.table.clustering.isEmpty
         let read = PageRequest(
             table: id,
@@ -79,7 +79,7 @@ extension ShardWriter {
         defer { for change in changes { change.end() } }
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
-                // Contention repeats the evaluation, and must not make it exceed the limit.
+                // Contention repeats the evaluation, which must not add up against the work limit.
                 work.steps.first?.bindings.work.reset()
                 let found: StoredPartition = try StoredPartition(pages)
                 let decision = try ConditionDecision(work, found, isBatch: isBatch)
@@ -87,8 +87,8 @@ extension ShardWriter {
                     decision.isApplied
                         ? "CAS precondition holds" : "CAS precondition does not match current values")
                 guard decision.isApplied else { return PaxosChoice(mutation: nil, result: decision.rows) }
-                // Later than what it writes over, so that it wins; and no later than that, so that it costs other rows
-                // nothing when somebody's clock was wrong.
+                // The timestamp must exceed those of the overwritten data. It goes no higher, so that a wrong clock in
+                // the past does not affect other rows.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
                 let time: Int64 = max(dataClock.next(), next, afterRanges)
                 let mutation: [UInt8] = try work.written(
@@ -110,8 +110,8 @@ extension ShardWriter {
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 
-    /// Withholds the acknowledgement if the replicas' answers have shown this node's schema to be out of date, and the
-    /// transaction wrote to a table or a column that is gone.
+    /// Withholds the acknowledgment if the replicas' responses show that this node's schema is out of date, and the
+    /// transaction wrote to a dropped table or column.
     func confirmSchema(of mutation: [UInt8], _ levels: DecisionLevels) async throws(CoordinationFailure) {
         let mayBeStale: Bool = replica.mayBeStale(at: host.time.monotonicNanoseconds)
         let staleness: StaleMetadata? = mayBeStale ? await group.coordination.lag.catchUp(on: loop) : nil
@@ -120,10 +120,10 @@ extension ShardWriter {
         }
     }
 
-    /// What a proposal has beside its mutation when it is kept, generously: ballots, ancestors, the names of its place.
+    /// A generous bound on what a stored proposal adds to its mutation: ballots, ancestors and key fields.
     private static let proposalOverheadByteCount = 1_024
 
-    /// Refuses what fits the log by itself, but not as a proposal.
+    /// Rejects a mutation that would not fit in the commit log as a proposal.
     private func checkSize(_ mutation: [UInt8], _ key: [UInt8]) throws {
         if mutation.isEmpty { return }
         let byteCount: Int = mutation.count + key.count + ShardWriter.proposalOverheadByteCount

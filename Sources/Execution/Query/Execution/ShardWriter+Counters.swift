@@ -6,9 +6,9 @@ import Environment
 import Primitives
 import Storage
 
-/// Statements that count.
+/// Counter updates.
 extension ShardWriter {
-    /// Counts in all partitions at once; each has its own leader among the replicas.
+    /// Updates the counters of all partitions concurrently. Each partition has its own leader replica.
     func writeCounters(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
@@ -24,12 +24,12 @@ extension ShardWriter {
         }
     }
 
-    /// The error of a request that has updated counters in several partitions independently.
+    /// Returns the error for a request that updated counters in several partitions independently.
     ///
     /// Clients take OVERLOADED and UNAVAILABLE to mean that nothing was applied, and retry the whole request. Once any
     /// partition may have been updated, they get a write timeout instead.
     ///
-    /// - Parameter outcomes: the error of each partition; nil where it was updated.
+    /// - Parameter outcomes: the error of each partition, or nil if it was updated.
     static func counterFailure(_ outcomes: [CQLError?], _ level: Consistency, required: Int) -> CQLError? {
         func invitesRetry(_ outcome: CQLError?) -> Bool {
             switch outcome {
@@ -42,7 +42,7 @@ extension ShardWriter {
         return .writeTimeout(.counter, level, received: 0, required: required)
     }
 
-    /// Counts in partitions of this shard, and returns the error of each; nil where there was none.
+    /// Updates counters in this shard's partitions. Returns the error of each partition, or nil for success.
     private func countHere(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async -> [CQLError?] {
@@ -77,7 +77,7 @@ extension ShardWriter {
             return try await proxy.readReplicas(
                 work.table, work.key, clustering: try work.clusteringKeys(), plan, level, deadline, trace)
         } catch CQLError.readTimeout {
-            // Drivers retry a read timeout, which would count the other partitions of a batch twice.
+            // Drivers retry a read timeout, which would increment the other partitions of a batch twice.
             throw CQLError.writeTimeout(.counter, level, received: 0, required: plan.writeRule(level).needed)
         }
     }

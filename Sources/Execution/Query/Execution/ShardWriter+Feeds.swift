@@ -4,7 +4,7 @@ import DataModel
 import Environment
 import Primitives
 
-/// Writes to tables with change feeds do not overlap their truncations (`FeedWriteGate`).
+/// Keeps writes to tables with change feeds from overlapping a truncation (`FeedWriteGate`).
 extension ShardWriter {
     func writesToFeed(_ works: [PartitionWork]) -> Bool {
         guard let changes = replica.changes, changes.hasFeeds else { return false }

@@ -6,9 +6,9 @@ import Environment
 import Primitives
 import Storage
 
-/// Writes that bring no timestamp, on a node whose clock is or was wrong (docs/decisions/clocks.md).
+/// Server-side timestamps on a node whose clock is or was wrong (docs/decisions/clocks.md).
 extension ShardWriter {
-    /// Refuses to give a time that most other nodes know to be wrong. Counters count in any case.
+    /// Refuses to assign a timestamp if most other nodes disagree with this node's clock. Counter updates are exempt.
     func checkClock(_ table: CompiledTable) throws(CQLError) {
         let clock: DataClock = coordination.view.clock.data
         guard clock.needsCare, !table.isCounter, let fault = clock.standing.fault else { return }
@@ -17,13 +17,13 @@ extension ShardWriter {
                 + "or send a timestamp with the write, until the clock is corrected")
     }
 
-    /// Has writes win over what this node wrote before its clock was put back: it looks at what they write over, and
-    /// gives them a later time where there is one from the future. Other rows get the right time.
+    /// Makes writes supersede those that this node wrote before its clock was set back. It reads the data to be
+    /// overwritten and raises the timestamp if that data is from the future. Other rows get the correct time.
     func writtenOver(_ works: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
         guard coordination.view.clock.data.givenAhead != nil else { return works }
         var written: [PartitionWork] = []
         for work in works {
-            // Counts add up whatever their times are; a deletion has to be later than they.
+            // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
             let isTimed: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
             guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.isStandard) else {
                 written.append(work)
@@ -38,8 +38,8 @@ extension ShardWriter {
         return written
     }
 
-    /// The first time after the rows that a lightweight transaction deletes without reading them; `.min` while no clock is
-    /// known to be or to have been wrong. On the partition's shard.
+    /// Returns the first timestamp after the rows that a lightweight transaction deletes without reading them, or
+    /// `.min` if no clock is known to be or have been wrong. Runs on the partition's shard.
     func timeAfterRanges(_ work: PartitionWork, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws -> Int64
     {
         guard work.deletesRanges else { return .min }
@@ -49,7 +49,8 @@ extension ShardWriter {
         return try await timeAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
     }
 
-    /// The first time after all that a request writes over, read at the level of the write. On the partition's shard.
+    /// Returns the first timestamp after all data that a request overwrites, read at the write's consistency level.
+    /// Runs on the partition's shard.
     private func timeAfter(
         _ work: PartitionWork, _ level: Consistency, _ timeout: Duration?, _ trace: RequestTrace?
     ) async throws -> Int64 {

@@ -7,7 +7,7 @@ import Primitives
 
 /// TRUNCATE.
 extension ShardWriter {
-    /// Empties a table and then its materialized views on all nodes; each of them must be up.
+    /// Truncates a table and then its materialized views on all nodes. Every node must be up.
     func truncate(_ table: CompiledTable, within limit: Duration) async throws -> QueryResult {
         if SystemKeyspaceNames.isLocal(table.keyspace) {
             throw CQLError.unauthorized(message: "\(table.keyspace) keyspace is not user-modifiable.")
@@ -15,7 +15,7 @@ extension ShardWriter {
         let coordinator: TruncationCoordinator = group.coordination.truncation
         let members: [Member] = coordination.view.topology.members
         let views: [UUID] = table.views.dependents.map(\.id)
-        // The others have a little less, so that it is known who has not answered.
+        // Peers get a slightly shorter timeout, so that the error can name those that did not respond.
         let answerLimit: Duration = limit - min(limit / 10, .milliseconds(250))
         let done: Bool?
         do {

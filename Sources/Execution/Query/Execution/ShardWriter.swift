@@ -6,9 +6,9 @@ import Environment
 import Primitives
 import Storage
 
-/// Executes the writes that are more than one simple row: collections, ranges, batches, counters, conditions.
+/// Executes writes beyond a single simple row: collections, ranges, batches, counters and conditions.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class ShardWriter: @unchecked Sendable {
     let index: Int
     let loop: any Loop
@@ -52,8 +52,8 @@ final class ShardWriter: @unchecked Sendable {
     /// Binds statements and groups them by partition.
     ///
     /// - Parameters:
-    ///   - works: receives the partitions; after an error, those that were found before it.
-    ///   - bound: is called once for each statement.
+    ///   - works: receives the partitions. After an error it holds those found so far.
+    ///   - bound: called once for each statement.
     func partition(
         _ statements: [(plan: ModificationPlan, values: [TermValue])], _ kind: BatchStatement.Kind?,
         isConditional: Bool, _ context: RequestContext, into works: inout [PartitionWork],
@@ -66,7 +66,7 @@ final class ShardWriter: @unchecked Sendable {
             let plan: ModificationPlan = statement.plan
             try ConsistencyCheck.validateWrite(context.consistency, plan.table, isConditional: isConditional)
             var bindings: Bindings = context.bindings(statement.values, host.time, identifiers)
-            // A slow clock would shorten TTLs, and date tombstones before a repair that has not seen them.
+            // A slow clock would shorten TTLs, and would date tombstones before a repair that has not seen them.
             if dataClock.isOutvoted, context.nowSeconds == nil {
                 bindings.nowMicroseconds = max(bindings.nowMicroseconds, dataClock.agreed)
             }
@@ -125,7 +125,7 @@ final class ShardWriter: @unchecked Sendable {
         return result
     }
 
-    /// The error of a write that was abandoned: it may still be applied.
+    /// Returns the error for an abandoned write, which may still be applied.
     private func abandonedWrite(
         _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
     ) throws(CQLError) -> CQLError {
@@ -188,7 +188,7 @@ final class ShardWriter: @unchecked Sendable {
 
     // MARK: Plain writes
 
-    /// Writes to the replicas of all partitions at once.
+    /// Writes to the replicas of all partitions concurrently.
     func write(
         _ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
     ) async throws {
@@ -216,7 +216,7 @@ final class ShardWriter: @unchecked Sendable {
         return byShard
     }
 
-    /// Refuses, before anything is written, what some partition has too few live replicas for.
+    /// Throws UNAVAILABLE, before anything is written, if any partition has too few live replicas.
     func checkWriters(_ works: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
         for work in works {
@@ -227,7 +227,7 @@ final class ShardWriter: @unchecked Sendable {
         }
     }
 
-    /// Writes partitions of this shard, and waits until the writes may be acknowledged.
+    /// Writes this shard's partitions, and waits until the writes may be acknowledged.
     private func writeHere(_ works: [PartitionWork], _ terms: WriteTerms) async throws {
         let gather = WriteGather()
         var last: LogPosition = .start
@@ -245,8 +245,8 @@ final class ShardWriter: @unchecked Sendable {
         if let failure = await gather.allEnded() { throw coordination.view.told(failure) }
     }
 
-    /// Applies what a request changes in a partition if this node is its only replica, and returns the position in the
-    /// commit log; otherwise sends it to the replicas.
+    /// Applies a partition's changes and returns their commit log position if this node is the only replica. Otherwise
+    /// sends them to the replicas.
     private func start(
         _ work: PartitionWork, _ table: TableStore, _ terms: WriteTerms, _ gather: WriteGather
     ) async throws -> LogPosition {
@@ -277,7 +277,7 @@ final class ShardWriter: @unchecked Sendable {
         return .start
     }
 
-    /// Brings a mutation on its way to its replicas.
+    /// Starts sending a mutation to its replicas.
     private func send(
         _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: WriteTerms, _ gather: WriteGather
     ) throws {
@@ -291,8 +291,8 @@ final class ShardWriter: @unchecked Sendable {
         } catch { throw coordination.view.told(error) }
     }
 
-    /// What must be known of a partition is read at the level of the write, as Cassandra does; requests that come to
-    /// this node see each other's writes.
+    /// Performs a read-before-write at the write's consistency level, as Cassandra does. The partition lock makes
+    /// requests on this coordinator see each other's writes.
     private func readAndSend(
         _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: WriteTerms, _ gather: WriteGather
     ) async throws {
@@ -306,9 +306,9 @@ final class ShardWriter: @unchecked Sendable {
         try send(try work.encoded(after: found), table, plan, terms, gather)
     }
 
-    // MARK: This node's own data
+    // MARK: Local writes
 
-    /// Applies what a request changes in a partition of which this node is the only replica.
+    /// Applies a request's changes to a partition of which this node is the only replica.
     private func apply(_ work: PartitionWork, _ table: TableStore, _ ticket: WriteTicket, within limit: Duration)
         async throws -> LogPosition
     {
@@ -329,9 +329,9 @@ final class ShardWriter: @unchecked Sendable {
         return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table, ticket)
     }
 
-    /// Returns once the write at `position` may be acknowledged.
+    /// Waits until the write at `position` may be acknowledged.
     ///
-    /// - Throws: `WriteTimedOut`, or what the log failed with.
+    /// - Throws: `WriteTimedOut`, or the commit log's error.
     private func waitUntilDurable(_ position: LogPosition, _ deadline: Deadline) async throws {
         switch await replica.end(of: position, timeoutMilliseconds: deadline.leftMilliseconds(host.time)) {
         case .durable: return

@@ -3,10 +3,10 @@ import Coordination
 import DataModel
 import Primitives
 
-/// What a client is shown of a partition whose conditions do not hold: as if it had selected, from the rows that the
-/// conditions are about, the columns that they name.
+/// The current values that a failed lightweight transaction returns: the columns that its conditions name, from the
+/// rows that they test.
 struct ShownPartition {
-    /// Those of the conditions in their order, regular ones before static ones; all when one asks whether a row exists.
+    /// The condition columns in order, regular before static. All columns if a condition tests a row's existence.
     let columns: [CompiledColumn]
     private let work: PartitionWork
     private let found: StoredPartition
@@ -40,7 +40,7 @@ struct ShownPartition {
             || work.steps.contains { $0.plan.namesRows || $0.plan.restrictions.restrictsClustering }
     }
 
-    /// Each row as the values of `columns`; none when there is nothing.
+    /// Returns the values of `columns` for each row that exists.
     func rows() throws -> [[[UInt8]?]] {
         var places: [[UInt8]] = []
         var now: Int64 = 0
@@ -58,7 +58,7 @@ struct ShownPartition {
             let position: CurrentPosition = try found.position(place, work, now: now)
             guard position.regulars.isLive else { continue }
             rows.append(try values(position))
-            // Of a partition whose static columns alone matter, the first row.
+            // If only static columns are tested, return just the first row.
             if !hasPlaces { break }
         }
         if rows.isEmpty, !statics.isEmpty {
@@ -81,7 +81,7 @@ struct ShownPartition {
 }
 
 extension StoredPartition {
-    /// Stands on a row, or with nil on the partition itself.
+    /// Returns a position on a row, or on the static row if `clustering` is nil.
     func position(_ clustering: [UInt8]?, _ work: PartitionWork, now: Int64) throws -> CurrentPosition {
         let position = CurrentPosition(work.table)
         try position.keep(
@@ -92,7 +92,7 @@ extension StoredPartition {
 }
 
 extension ModificationExecution {
-    /// What the conditions are about: the keys of rows, and nil for the static row.
+    /// Returns the clustering keys of the rows that the conditions test, with nil for the static row.
     func conditionPlaces() throws(CQLError) -> [[UInt8]?] {
         let row: [UInt8]? = plan.namesRows ? try clusteringKeys().first : nil
         guard case .columns(let conditions) = plan.condition else { return [row] }

@@ -6,12 +6,12 @@ import Environment
 import Primitives
 import Storage
 
-/// One row as it is stored, copied out, for statements that read before they write.
+/// A copy of one stored row, for read-before-write statements.
 final class StoredRow: CurrentRow {
     private let bytes: [UInt8]
     private let now: Int64
 
-    /// Without bytes, it is a row that does not exist.
+    /// Empty bytes represent a row that does not exist.
     init(_ bytes: [UInt8] = [], now: Int64) {
         self.bytes = bytes
         self.now = now
@@ -47,7 +47,7 @@ final class StoredRow: CurrentRow {
 }
 
 extension StoredPartition {
-    /// Takes in what a statement changes, so that the next one of the same request sees it.
+    /// Applies a statement's changes, so that the next statement of the same request sees them.
     mutating func absorb(_ update: PartitionUpdate) throws {
         for body in update.changes.statics { staticRow = try StoredPartition.merged(staticRow, body) }
         for row in update.changes.rows {
@@ -55,15 +55,15 @@ extension StoredPartition {
         }
     }
 
-    /// Rows that are asked for at once.
+    /// The number of rows per page request.
     static let rowLimit = 5_000
 
-    /// A read of the static row and of the first row of all.
+    /// Returns a command that reads a partition from its start, for the static row and the first row.
     static func first(_ key: [UInt8]) -> ReadCommand {
         ReadCommand(partitions: .one(token: Token(ofKey: key.span.bytes), key: key))
     }
 
-    /// A read of the static row of a partition and of the rows with the given keys.
+    /// Returns a command that reads a partition's static row and the rows with the given keys.
     static func command(_ key: [UInt8], clustering: [[UInt8]]) -> ReadCommand {
         let ordered = clustering.sorted { ByteOrder.precedes($0, $1) }
         var slices: [ClusteringSlice] = []

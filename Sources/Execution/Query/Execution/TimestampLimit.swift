@@ -1,8 +1,8 @@
-/// Finds timestamps from the far future, which nobody could write over (`maximum_timestamp_fail_threshold`).
+/// Detects timestamps so far in the future that no write could supersede them (`maximum_timestamp_fail_threshold`).
 ///
-/// Unlike other guardrails it is set by default, and applies to all clients and to the timestamps that drivers send.
+/// Unlike other guardrails, it is enabled by default and applies to all clients, including driver-supplied timestamps.
 struct TimestampLimit {
-    /// In microseconds; `.max` for no limit.
+    /// The allowed lead in microseconds, or `.max` for no limit.
     private let ahead: Int64
 
     init(_ settings: GuardrailSettings) {

@@ -1,9 +1,9 @@
 import CQL
 import DataModel
 
-/// How many tombstones a read may pass before it is given up.
+/// The number of tombstones that a read may scan before it fails.
 package struct TombstoneLimit: Sendable {
-    /// Whether they count at all: in tables of the system they do not.
+    /// Whether tombstones are counted. They are not in local system tables and virtual tables.
     let isCounted: Bool
     private let count: Int
     private let consistency: Consistency
@@ -24,7 +24,7 @@ package struct TombstoneLimit: Sendable {
         self.address = address
     }
 
-    /// How many more a page may pass that has passed so many; nil for any number.
+    /// Returns how many more tombstones a page may scan after `passed`, or nil for no limit.
     func left(after passed: Int) -> Int? { isCounted ? max(0, count - passed) : nil }
 
     func check(_ passed: Int) throws(CQLError) {

@@ -3,15 +3,15 @@ import Coordination
 package import DataModel
 package import Environment
 
-/// A read that passed more tombstones than it should, for whoever runs the node.
+/// Describes, for the operator, a read that exceeded a tombstone threshold.
 package struct TombstoneReport: Sendable {
     package let table: TableDefinition
-    /// The last partition that was read; empty when that is not known.
+    /// The last partition read, or empty if unknown.
     package let partitionKey: [UInt8]
     package let rowCount: Int
-    /// What the statement has counted; of a read that a replica gave up, what came before that.
+    /// The tombstones that the statement counted. If a replica aborted the read, only those before that point.
     package let tombstoneCount: Int
-    /// Whether the read failed for it; otherwise its client was warned.
+    /// Whether the read failed. Otherwise the client received a warning.
     package let isFailure: Bool
     package let client: SocketAddress?
 

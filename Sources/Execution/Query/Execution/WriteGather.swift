@@ -3,7 +3,7 @@ import Coordination
 import DataModel
 import Environment
 
-/// How a request wants its writes to be carried out.
+/// The options that apply to all writes of a request.
 struct WriteTerms: Sendable {
     let level: Consistency
     let kind: WriteKind
@@ -12,14 +12,14 @@ struct WriteTerms: Sendable {
     let ticket: WriteTicket
 }
 
-/// Waits for coordinated writes that were started together. The first failure counts, and ends the waiting.
+/// Waits for coordinated writes that were started together. The first failure ends the wait and is the result.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 final class WriteGather: Awaited<(any Error)?>, WriteObserver, @unchecked Sendable {
-    /// One more than there are writes, until all have been started.
+    /// The number of writes in flight, plus one until all have been started.
     private var openCount = 1
 
-    /// One more write is about to start.
+    /// Registers a write that is about to start.
     func begin() { openCount += 1 }
 
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {

@@ -2,25 +2,24 @@ package import CQL
 import DataModel
 import Primitives
 
-/// A SELECT of which somebody wants to know how it is carried out.
+/// An EXPLAIN statement and the plan of its SELECT.
 package struct ExplainedSelect: Sendable {
     package let statement: ExplainStatement
     package let plan: SelectPlan
 
-    /// The statement that is explained.
     var text: String { Statement.select(statement.select).cqlText }
 }
 
-/// What a statement does, step by step, as rows that any client shows: the first column draws the tree.
+/// The steps of a statement, as result rows that any client can display. The first column draws the tree.
 struct Explanation {
     struct Step {
         var depth: Int
         var name: String
         var detail = ""
-        /// Of a plan an estimate; nil where nobody knows.
+        /// An estimate for a planned step, or nil if unknown.
         var rowCount: Int?
         var byteCount: Int?
-        /// Since the request began.
+        /// The time since the request started.
         var microseconds: Int64?
     }
 
@@ -50,13 +49,13 @@ struct Explanation {
         return QueryRows(columns: Explanation.columns, rows: rows, hasOwnMetadata: false)
     }
 
-    /// Texts of one length: shells put texts to the right, which would take a tree apart.
+    /// Pads texts to equal length, because shells right-align text, which would break up the tree.
     private static func even(_ texts: [String]) -> [String] {
         let width: Int = texts.reduce(0) { max($0, $1.count) }
         return texts.map { $0 + String(repeating: " ", count: width - $0.count) }
     }
 
-    /// What is drawn before the names.
+    /// The tree lines that precede each step's name.
     var branches: [String] {
         steps.indices.map { index in
             let depth: Int = steps[index].depth
@@ -66,7 +65,7 @@ struct Explanation {
         }
     }
 
-    /// Whether another step of a depth follows below the same one.
+    /// Returns whether a later step at `depth` has the same parent.
     private func goesOn(from index: Int, at depth: Int) -> Bool {
         steps[(index + 1)...].first { $0.depth <= depth }?.depth == depth
     }

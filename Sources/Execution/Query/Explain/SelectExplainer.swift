@@ -6,13 +6,13 @@ import Environment
 import Primitives
 import Storage
 
-/// Executes EXPLAIN: what a SELECT would read, where, and how much that may be; with ANALYZE also what it has read.
+/// Executes EXPLAIN: what a SELECT would read, from where, and its estimated size. ANALYZE adds what it actually read.
 struct SelectExplainer {
     let reader: ShardReader
-    /// Begins the trace of EXPLAIN ANALYZE, when the request has none.
+    /// Starts the trace of EXPLAIN ANALYZE if the request is not traced.
     let makeTrace: () -> RequestTrace
 
-    /// How long replicas are waited for that have not told yet what they did.
+    /// How long to wait for the replicas' trace events.
     private static var patience: Duration { .seconds(1) }
 
     func explain(
@@ -43,7 +43,7 @@ struct SelectExplainer {
 
     // MARK: The plan
 
-    /// What is done with the rows that are read, the last first.
+    /// Returns the processing steps applied to the rows, last step first.
     private func work(_ explained: ExplainedSelect) -> [(name: String, detail: String)] {
         let (plan, select): (SelectPlan, SelectStatement) = (explained.plan, explained.statement.select)
         var steps: [(name: String, detail: String)] = []
@@ -71,7 +71,7 @@ struct SelectExplainer {
         return steps
     }
 
-    /// Says which indexes find rows, and why that one: the others are held against what it finds. Returns the next depth.
+    /// Adds the chosen index and the reason for it. Other restrictions filter its matches. Returns the next depth.
     private func addIndexes(
         _ explained: ExplainedSelect, _ bindings: Bindings, _ partitions: PartitionRange, _ depth: Int,
         to explanation: inout Explanation
@@ -138,7 +138,7 @@ struct SelectExplainer {
         try addReplicas(read, plan, level, depth + 1, to: &explanation)
     }
 
-    /// Who is asked, each group of replicas once.
+    /// Adds one step for each distinct replica set.
     private func addReplicas(
         _ read: SelectRead, _ plan: SelectPlan, _ level: Consistency, _ depth: Int, to explanation: inout Explanation
     ) throws {
@@ -172,7 +172,7 @@ struct SelectExplainer {
         }
     }
 
-    // MARK: What happened
+    // MARK: Execution
 
     private func addRun(
         _ explained: ExplainedSelect, _ values: [TermValue], _ context: RequestContext,
@@ -209,12 +209,12 @@ extension Relation {
     }
 }
 
-/// How much a read may have to look at, from what this shard has of the table: rows are spread evenly over the ring.
+/// Estimates the size of a read from this shard's table statistics, assuming rows are spread evenly over the ring.
 private struct ReadEstimate {
     let rowCount: Int
     let byteCount: Int
 
-    /// Nil when this shard has nothing of the table.
+    /// Returns nil if this shard has no data of the table.
     init?(_ table: CompiledTable, _ commands: [ReadCommand], on reader: ShardReader) throws(CQLError) {
         guard let known = reader.store.table(table.definition.id)?.statistics, known.rowCount > 0,
             known.estimatedPartitionCount > 0

@@ -45,7 +45,7 @@ struct ChangeLogRules {
         return result
     }
 
-    /// A table can have `cdc` from a release that ignored it. Unrelated statements must not make its writes cost more.
+    /// `cdc` may have been set under a release that ignored it. Unrelated statements must not start a costly feed.
     private func setsOption(_ statement: Statement) -> Bool {
         guard case .alterTable(let alter) = statement, case .setProperties(let properties) = alter.change else {
             return false

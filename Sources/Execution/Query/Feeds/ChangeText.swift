@@ -22,7 +22,7 @@ struct ChangeText {
         self.values = values
     }
 
-    /// Returns false, and writes nothing, for a row of a snapshot that has nothing to show, or one that its own batch deletes.
+    /// Returns false, and writes nothing, for an empty snapshot row or a row that its own batch deletes.
     func write(_ event: FeedEvent, _ columns: [ChangeColumn], to output: inout ByteWriter) throws -> Bool {
         guard let fields = try fields(of: event, columns) else { return false }
         let id: [UInt8] = event.id.bytes
@@ -32,7 +32,7 @@ struct ChangeText {
         return true
     }
 
-    /// The last row of every result.
+    /// Writes the progress row that ends every result.
     static func writeProgress(
         _ position: FeedPosition, isCaughtUp: Bool, _ columns: [ChangeColumn], to output: inout ByteWriter
     ) {
@@ -126,7 +126,7 @@ struct ChangeText {
             ? try cells("snapshot", changed, decoded, columns)
             : try cells("update", changed, decoded, columns, leading: [ChangeText.snapshotFlag])
         if columns.contains(.data) { fields.data = try values.object(valueColumns(clustering), in: decoded) }
-        // Consumers that go by images must not create the row.
+        // Consumers that apply images must not create the row.
         if !changed.isLive { (fields.before, fields.after) = ("null", "null") }
         return fields
     }
@@ -162,7 +162,7 @@ struct ChangeText {
         throws -> Fields
     {
         guard let before = partition.before else { return fields }
-        // The times of a feed stay ahead after wrong clocks have been corrected.
+        // Feed times stay in the future after a wrong clock has been corrected.
         let seconds: Int64 = min(time / 1_000_000, values.bindings.nowSeconds)
         func image(_ row: [UInt8]) throws -> String {
             let decoded: CurrentPosition = try values.decoded(
@@ -176,7 +176,7 @@ struct ChangeText {
         return fields
     }
 
-    /// The row once the whole change is applied.
+    /// Returns the row after the entire change is applied.
     private func merged(_ partition: FeedEvent.Partition, _ clustering: [UInt8]?) throws -> [UInt8] {
         try partition.written.mergedRow(clustering, with: partition.later ?? partition.before ?? StoredPartition())
     }

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// Converts keys and values to JSON for one reader. Every value of a feed passes through it, and so through its mask.
+/// Converts keys and values to JSON for one reader. All feed values pass through it, so it also applies column masks.
 struct ChangeValues {
     let table: CompiledTable
     let showsMasks: Bool
@@ -16,7 +16,7 @@ struct ChangeValues {
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
         guard let bytes else { return "null" }
-        // `toJson` shows an IPv4-mapped address like the IPv4 address, which is another key.
+        // `toJson` prints an IPv4-mapped address like the IPv4 address, which is a different key.
         if case .inet = type, bytes.count == 16, bytes.starts(with: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF]) {
             return "\"::ffff:\(bytes[12]).\(bytes[13]).\(bytes[14]).\(bytes[15])\""
         }
@@ -37,7 +37,7 @@ struct ChangeValues {
         return ChangeValues.json(try mask.call([bytes], bindings), as: column.type)
     }
 
-    /// Nil except for a decimal partition key with a negative scale: 1E+2 is another partition than 100.
+    /// Returns nil except for a decimal partition key with a negative scale: 1E+2 and 100 are different partitions.
     private static func exponential(_ bytes: [UInt8]?, of column: CompiledColumn) -> String? {
         guard case .decimal = column.type, column.definition.kind == .partitionKey, let bytes, bytes.count > 4 else {
             return nil
@@ -64,7 +64,7 @@ struct ChangeValues {
         return text.finish()
     }
 
-    /// The primary key, with the same text in every change of a row. Deletions do not know the scale of decimals.
+    /// Formats the primary key identically for every change of a row. Deletions do not record the scale of decimals.
     func key(_ key: [UInt8], _ clustering: [UInt8]?) throws -> String {
         try object(keyColumns(hasRow: clustering != nil), in: decoded([], key: key, clustering: clustering, now: 0))
     }

@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// The cells that an event writes to one row, under the table's present columns.
+/// The cells that an event writes to one row, mapped to the table's current columns.
 struct ChangedRow {
     private typealias Member = (name: String, value: String)
 
@@ -14,12 +14,12 @@ struct ChangedRow {
     private var cells: [(cell: Cell, column: CompiledColumn)] = []
     /// Map keys with decimals as they were written, by the path of their hidden cell.
     private var writtenKeys: [[UInt8]: [UInt8]] = [:]
-    /// The whole contexts of updated counters, by column. An update itself has only its leader's shard.
+    /// The complete contexts of updated counters, by column. An update itself has only its leader's counter shard.
     private var counterContexts: [UInt16: [UInt8]] = [:]
 
     /// - Parameters:
-    ///   - liveAt: for a snapshot, the second at which cells must be live.
-    ///   - keepsDead: whether the other cells are kept, as tombstones.
+    ///   - liveAt: for a snapshot, the time in seconds at which cells must be live.
+    ///   - keepsDead: whether the other cells are kept as tombstones.
     init(_ bytes: [UInt8], isStatic: Bool, liveAt: Int64?, keepsDead: Bool = false, _ values: ChangeValues)
         throws(DecodingError)
     {
@@ -55,7 +55,7 @@ struct ChangedRow {
         }
     }
 
-    /// An update of a counter counts whatever its timestamp, so its total must not look older than the previous one.
+    /// A counter update applies regardless of its timestamp, so its total must not look older than the previous total.
     mutating func useCounterTotals(of row: [UInt8]) throws(DecodingError) {
         if row.isEmpty { return }
         var reader: RowReader = try RowReader(row.span.bytes)
@@ -71,7 +71,7 @@ struct ChangedRow {
     var isLive: Bool { isInsert || cells.contains { !$0.cell.isTombstone } }
     var isInsert: Bool { !marker.isEmpty }
 
-    /// The columns that get a whole new value.
+    /// The columns whose entire value is replaced.
     var replacedColumns: [CompiledColumn] {
         cells.filter { !$0.column.isMultiCell || $0.cell.flags.contains(.columnDeletion) }.map(\.column)
     }
@@ -94,7 +94,7 @@ struct ChangedRow {
             text.beginElement()
             text.add("column", JSONValue.quoted(column.name))
             if column.isMultiCell, values.isMasked(column) {
-                // A mask takes the whole collection. Even the number of its elements stays hidden.
+                // A mask applies to the entire collection. Even its number of elements stays hidden.
                 text.add("masked", "true")
                 text.endElement()
                 lastMasked = column

@@ -75,7 +75,7 @@ package final class ChangesPlan: Sendable {
             if [.greater, .greaterOrEqual, .equal].contains(comparison) {
                 first = max(first, comparison == .greater ? value + 1 : value)
             }
-            // As in a scan, the smallest token as an upper bound stands for the end of the ring.
+            // As in a scan, the minimum token as an upper bound means the end of the ring.
             if comparison == .equal || [.less, .lessOrEqual].contains(comparison) && value != Int128(Int64.min) {
                 last = min(last, comparison == .less ? value - 1 : value)
             }
@@ -102,7 +102,7 @@ package final class ChangesPlan: Sendable {
         if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) {
             return .after(position)
         }
-        // A truncated position can consist of digits, which must not be taken for milliseconds.
+        // A truncated position can consist of digits, which must not be parsed as milliseconds.
         if text.contains("-"), let milliseconds = try? TimestampText.milliseconds(text),
             milliseconds.magnitude < 1 << 50
         {

@@ -38,7 +38,7 @@ struct ChangesRun {
         else { throw refusal(.otherFeed) }
         let rights: MaskRights = try renewedContext().maskRights(on: table)
         try checkMaskedKeys(of: table, rights, request, page.position)
-        // Values may have expired during the wait. Those that a wrong clock left out of a snapshot would never come.
+        // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
         var present: Bindings = bindings
         if context.nowSeconds == nil { present.nowMicroseconds = executor.replica.trustedMicroseconds }
         let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: present))
@@ -54,7 +54,7 @@ struct ChangesRun {
                 + "Use a later time, 'oldest' or 'snapshot'")
     }
 
-    /// Deleted rows of a snapshot are events too. The small rest of a LIMIT would pass them at a few per request.
+    /// Deleted rows in a snapshot are events too. A small remaining LIMIT would skip only a few of them per request.
     private func eventLimit(of request: FeedRequest) -> Int {
         let pageLimit: Int = min(ChangesRun.largestPageCount, context.pageSize > 0 ? context.pageSize : .max)
         if context.pagingState != nil, case .after(let position) = request.start, position.snapshot != nil {
@@ -75,9 +75,9 @@ struct ChangesRun {
         } catch { throw executor.coordination.view.told(error) }
     }
 
-    /// The context with the role's present permissions, which can change during a wait.
+    /// Returns the context with the role's current permissions, which can change during a wait.
     ///
-    /// - Throws: if the read was cancelled or is no longer permitted.
+    /// - Throws: if the read was canceled or is no longer permitted.
     private func renewedContext() throws -> RequestContext {
         try context.cancellation?.check()
         var renewed: RequestContext = context
@@ -117,7 +117,7 @@ struct ChangesRun {
         (request.start, request.limit, request.wait) = (.after(position), Int(remaining), .zero)
     }
 
-    /// Fewer replicas than a quorum could skip changes for good, so the levels that drivers default to are raised.
+    /// Reading less than a quorum could skip changes permanently, so the drivers' default levels are raised to QUORUM.
     private func level() throws(CQLError) -> Consistency {
         switch context.consistency {
         case .all, .eachQuorum, .localQuorum: return context.consistency

@@ -7,8 +7,8 @@ import Primitives
 extension CompiledTable {
     var storesConsumers: Bool { definition.id == ChangeConsumers.definition.id }
 
-    /// The consistency level at which a statement runs. Positions of consumers have a replication factor of 3 that the user
-    /// did not choose, so the only node of a cluster counts as their quorum.
+    /// Returns the effective consistency level of a statement. Consumer positions have a replication factor of 3 that
+    /// the user did not choose, so the only node of a cluster counts as their quorum.
     func level(for requested: Consistency, _ view: ClusterView) -> Consistency {
         guard requested == .quorum, storesConsumers, let placement = try? view.placement(of: tableReplication) else {
             return requested

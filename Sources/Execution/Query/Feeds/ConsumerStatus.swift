@@ -11,7 +11,7 @@ package struct ConsumerStatus: Sendable {
         case snapshot, following
         /// Changes after the position are lost, or this node has deleted them.
         case expired
-        /// The position is malformed or from another feed.
+        /// The position is malformed or belongs to another feed.
         case invalid
     }
 

@@ -2,7 +2,7 @@ import CQL
 import Coordination
 import DataModel
 
-/// The option `cdc`: a boolean as in Cassandra, or a map with the names that ScyllaDB uses.
+/// The `cdc` option: a boolean as in Cassandra, or a map with ScyllaDB's option names.
 extension TableOptions {
     mutating func setChangeFeed(_ properties: PropertyMap) throws(CQLError) {
         guard properties.entries("cdc") != nil, let map = try properties.map("cdc") else {

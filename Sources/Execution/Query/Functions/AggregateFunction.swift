@@ -23,15 +23,15 @@ package struct AggregateFunction: Sendable {
     package func makeState(_ bindings: Bindings) -> any AggregateState { make(bindings) }
 }
 
-/// What an aggregate has seen so far.
+/// The accumulated state of an aggregate.
 package protocol AggregateState: AnyObject {
-    /// Adds a row's value; nulls are not added. `count(*)` is given nil for every row.
+    /// Adds a row's value. Null values are not added, but `count(*)` receives nil for every row.
     func add(_ value: [UInt8]?) throws(CQLError)
     func result() throws(CQLError) -> [UInt8]?
 }
 
-/// An aggregate that comes to exactly the same when parts of the rows are aggregated first. Those that round do not.
+/// An aggregate whose partial states can be merged without changing the result. Aggregates that round cannot.
 protocol DivisibleState: AggregateState {
-    /// Adds what another state of the same function has seen of later rows.
+    /// Merges another state of the same function, which covers later rows.
     func absorb(_ later: any AggregateState) throws(CQLError)
 }

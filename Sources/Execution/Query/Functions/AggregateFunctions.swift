@@ -11,7 +11,7 @@ package enum AggregateFunctions {
         return ["count", "min", "max", "sum", "avg"].contains(name.name)
     }
 
-    /// - Parameter shown: the function as the error text names it.
+    /// - Parameter shown: the function's name in error messages.
     package static func resolve(
         _ name: QualifiedName, argument type: CQLType, shown: String? = nil
     ) throws(CQLError) -> AggregateFunction {

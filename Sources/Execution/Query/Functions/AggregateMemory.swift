@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// A scalar call needs no share: it does not yield, so a shard runs one at a time.
 final class AggregateMemory: Sendable {
-    /// What one group holds. It is given back when the group is released, however its request ends.
+    /// One group's reservation. It is returned when the group is released, however its request ends.
     final class Share {
         private let memory: AggregateMemory
         private var byteCount: Int = 0
@@ -20,7 +20,7 @@ final class AggregateMemory: Sendable {
             let total: Int = memory.usedByteCount.add(growth, ordering: .relaxed).newValue
             byteCount = newByteCount
             guard growth > 0, total > AggregateMemory.byteLimit else { return }
-            // At once, so that other requests do not fail while this one unwinds.
+            // Release immediately, so that other requests do not fail while this one unwinds.
             try resize(to: 0)
             throw .overloaded(
                 message: "The user-defined aggregates running on this node need more than \(AggregateMemory.byteLimit) "
@@ -29,7 +29,7 @@ final class AggregateMemory: Sendable {
     }
 
     static let byteLimit: Int = 2 * SelectRun.maximumByteCount
-    /// What a group holds without a share, so that large aggregates cannot make small ones fail.
+    /// The memory that a group may hold without a share, so that large aggregates cannot make small ones fail.
     static let exemptByteCount: Int = 1 << 20
 
     private let usedByteCount: Atomic<Int> = Atomic(0)

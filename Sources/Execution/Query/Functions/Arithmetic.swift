@@ -2,9 +2,9 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// `+ - * / %` and the unary minus: between numbers, and of moments and durations.
+/// The operators `+ - * / %` and unary minus, on numbers and on timestamps or dates with durations.
 package enum Arithmetic {
-    /// - Parameter receiver: the type that the place wants; nil when any will do.
+    /// - Parameter receiver: the expected result type, or nil if any type is accepted.
     package static func function(
         _ operation: ArithmeticOperator, _ left: FunctionArgument, _ right: FunctionArgument, receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -64,7 +64,7 @@ package enum Arithmetic {
 
     // MARK: Candidates
 
-    /// All functions of every operator, made once: a long expression asks for them at every step.
+    /// The overloads of every operator. They are built once, because a long expression looks them up at every step.
     private static let candidates: [ArithmeticOperator: [ScalarFunction]] = Dictionary(
         uniqueKeysWithValues: ArithmeticOperator.allCases.map { ($0, candidates($0)) })
 
@@ -85,7 +85,7 @@ package enum Arithmetic {
         return functions
     }
 
-    /// The type of the result: a fraction when one operand is, and as wide as the wider.
+    /// Returns the result type: as wide as the wider operand, and fractional if either operand is.
     static func resultType(_ left: CQLType, _ right: CQLType) -> CQLType {
         let width: Int = max(self.width(left), self.width(right))
         let isFraction: Bool = [left, right].contains { $0 == .float || $0 == .double || $0 == .decimal }
@@ -197,7 +197,7 @@ package enum Arithmetic {
         }
     }
 
-    // MARK: Texts and moments
+    // MARK: Text, timestamps and dates
 
     private static func concatenation(_ left: CQLType, _ right: CQLType) -> ScalarFunction {
         let type: CQLType = left == .ascii && right == .ascii ? .ascii : .text
@@ -230,7 +230,7 @@ package enum Arithmetic {
 }
 
 extension ArithmeticOperator {
-    /// What Cassandra calls the function behind the operator.
+    /// The name of the function that implements the operator in Cassandra.
     var functionName: String {
         switch self {
         case .add: "system._add"

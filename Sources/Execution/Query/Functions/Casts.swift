@@ -4,7 +4,7 @@ import Primitives
 
 /// The conversions of CAST, which are also functions: `cast_as_int` and, in older spelling, `castasint`.
 package enum Casts {
-    /// - Parameter shown: what is cast, as the error text names it.
+    /// - Parameter shown: the operand's text in error messages.
     package static func function(
         from source: CQLType, to target: CQLType, shown: String
     ) throws(CQLError) -> ScalarFunction {
@@ -20,7 +20,7 @@ package enum Casts {
             "system.\(name)", among: candidates, [FunctionArgument(text: shown, type: source)], nil)
     }
 
-    /// The result's column where a function is called that is such a conversion; nil for another function.
+    /// Returns the result column name for a call to a cast function, or nil for any other function.
     static func columnName(_ function: ScalarFunction, _ arguments: [String]) -> String? {
         guard ["system.cast_as_", "system.castas"].contains(where: function.name.hasPrefix),
             let argument = arguments.first
@@ -28,7 +28,7 @@ package enum Casts {
         return "cast(\(argument) as \(function.returnType.cqlName))"
     }
 
-    /// All functions of a name.
+    /// Returns all overloads of a name.
     static func functions(_ name: String) -> [ScalarFunction] {
         for prefix in ["cast_as_", "castas"] where name.hasPrefix(prefix) {
             guard let target = CQLType.scalar(named: String(name.dropFirst(prefix.count))) else { continue }
@@ -61,7 +61,7 @@ package enum Casts {
         switch (number, target) {
         case (.integer(let value), .decimal): return .decimal(DecimalValue(BigInteger(value), scale: 0))
         case (.float(let value), .decimal):
-            // A float is not widened first, which would show digits that it does not have.
+            // Do not widen the float first, which would add spurious digits.
             guard value.isFinite, let decimal = DecimalValue(text: "\(value)") else {
                 return .decimal(try DecimalValue(Double(value)))
             }
@@ -71,7 +71,7 @@ package enum Casts {
         }
     }
 
-    /// Not everything that has a text can be cast to it.
+    /// Only some types that have a text representation can be cast to text.
     private static func text(_ name: String, _ source: CQLType, _ target: CQLType) -> ScalarFunction? {
         let isKnown: Bool =
             switch source {

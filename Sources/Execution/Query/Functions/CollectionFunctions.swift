@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// Functions of whole collections: `map_keys`, `map_values`, `collection_count`, `_min`, `_max`, `_sum` and `_avg`.
+/// Functions on entire collections: `map_keys`, `map_values`, `collection_count`, `_min`, `_max`, `_sum` and `_avg`.
 enum CollectionFunctions {
     private enum Wanted: String {
         case map
@@ -20,7 +20,7 @@ enum CollectionFunctions {
             }
         }
 
-        /// As in the list of the function's parameters.
+        /// The parameter's name in the function signature.
         var parameter: String {
             switch self {
             case .map, .collection: rawValue
@@ -34,7 +34,7 @@ enum CollectionFunctions {
         "collection_max": .setOrList, "collection_sum": .numbers, "collection_avg": .numbers,
     ]
 
-    /// Nil for another name.
+    /// Returns nil if the name is not a collection function.
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
@@ -80,7 +80,7 @@ enum CollectionFunctions {
         }
     }
 
-    /// The aggregate of the same name over the elements.
+    /// Applies the aggregate of the same name to the elements.
     private static func fold(_ name: String, _ type: CQLType, _ element: CQLType) throws(CQLError) -> ScalarFunction {
         let aggregate = try AggregateFunctions.resolve(
             QualifiedName(name: String(name.dropFirst("collection_".count))), argument: element, shown: name)

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// `floor`: the start of the interval of a given length that a moment or a time of day lies in.
+/// `floor`: rounds a timestamp, date or time down to a multiple of a duration.
 enum FloorFunctions {
     static let all: [ScalarFunction] = [
         ofMoment(.timestamp, [.timestamp, .duration]),

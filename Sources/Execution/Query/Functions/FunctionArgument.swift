@@ -2,20 +2,20 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// What a function is given, as far as it is known before values are bound.
+/// A function argument, as far as it is known before values are bound.
 package struct FunctionArgument: Sendable {
-    /// How well an argument suits a parameter.
+    /// How well an argument matches a parameter.
     package enum Fit: Int, Sendable, Comparable {
         case none, weak, exact
 
         package static func < (left: Fit, right: Fit) -> Bool { left.rawValue < right.rawValue }
     }
 
-    /// As error texts show it.
+    /// The argument's text in error messages.
     package let text: String
-    /// The type of a column, of a call, of what has a type hint; nil for what has no type of its own.
+    /// The type of a column, a call or a type hint. Nil for an untyped term.
     package let type: CQLType?
-    /// The term itself, when it has no type of its own.
+    /// The term, if it is untyped.
     package let term: Term?
 
     package init(text: String, type: CQLType) {
@@ -35,7 +35,7 @@ package struct FunctionArgument: Sendable {
         return false
     }
 
-    /// The type that it has, or would have if nothing else were known; nil for markers and null.
+    /// The declared type, or the type inferred from the term alone. Nil for bind markers and null.
     package var likelyType: CQLType? { type ?? term.flatMap(FunctionArgument.likelyType) }
 
     package func fit(to wanted: CQLType) -> Fit {
@@ -79,7 +79,7 @@ package struct FunctionArgument: Sendable {
         terms.map { fit($0, to: wanted) }.min() ?? .weak
     }
 
-    /// The smallest type that a constant fits into, and the collection that a literal looks like.
+    /// Infers the smallest type that fits a constant, or the collection type of a literal.
     private static func likelyType(_ term: Term) -> CQLType? {
         switch term {
         case .literal(let literal): return literal.likelyType
@@ -98,14 +98,14 @@ package struct FunctionArgument: Sendable {
         }
     }
 
-    /// The one type among those of the terms that all of them fit.
+    /// Returns the first of the terms' inferred types that all terms fit.
     private static func common(_ terms: [Term]) -> CQLType? {
         terms.compactMap(likelyType).first { type in terms.allSatisfy { fit($0, to: type) != .none } }
     }
 }
 
 extension Literal {
-    /// What the constant looks like.
+    /// The lexical kind of the constant.
     package var kind: LiteralKind {
         switch self {
         case .string, .null: .string
@@ -118,7 +118,7 @@ extension Literal {
         }
     }
 
-    /// The type that the constant has where nothing says otherwise; nil for null.
+    /// The constant's default type, or nil for null.
     var likelyType: CQLType? {
         switch self {
         case .null: return nil

@@ -17,7 +17,7 @@ package struct FunctionCatalog: Sendable {
     /// - Parameter isEnabled: `user_defined_functions_enabled`, which later catalogs inherit.
     package init(isEnabled: Bool = true) { self.isEnabled = isEnabled }
 
-    /// The catalog of the next schema.
+    /// Returns the catalog for the next schema.
     func following(_ schema: Schema) -> FunctionCatalog {
         var next: FunctionCatalog = self
         next.byName = [:]
@@ -34,7 +34,7 @@ package struct FunctionCatalog: Sendable {
         return next
     }
 
-    /// - Parameter name: with its keyspace.
+    /// - Parameter name: must include the keyspace.
     func overloads(of name: QualifiedName) -> [UserFunction] { byName[name] ?? [] }
 
     func function(_ signature: FunctionSignature, in keyspace: String) -> UserFunction? {

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Synchronization
 
-/// What a statement depends on among user-defined functions.
+/// The user-defined functions that a statement depends on.
 package struct FunctionUses: Sendable {
     /// The overloads of every name that it calls. Native names count too, since a new function can hide a native one.
     fileprivate var overloads: [QualifiedName: [UserFunction]] = [:]
@@ -11,7 +11,7 @@ package struct FunctionUses: Sendable {
 
     package init() {}
 
-    /// Whether all calls still mean the same.
+    /// Returns whether all calls still resolve to the same functions.
     func holds(in catalog: FunctionCatalog) -> Bool {
         overloads.allSatisfy { catalog.overloads(of: $0.key).elementsEqual($0.value, by: ===) }
     }
@@ -27,7 +27,7 @@ final class FunctionResolver: Sendable {
     var aggregateMemory: AggregateMemory { catalog.aggregateMemory }
     var uses: FunctionUses { recorded.withLock { $0 } }
 
-    /// - Parameter keyspace: that of the statement's table, for a name without one.
+    /// - Parameter keyspace: the keyspace of the statement's table, for an unqualified name.
     func overloads(of name: QualifiedName, in keyspace: String) -> [UserFunction] {
         let qualified: QualifiedName = QualifiedName(keyspace: name.keyspace ?? keyspace, name: name.name)
         let found: [UserFunction] = catalog.overloads(of: qualified)
@@ -43,11 +43,11 @@ final class FunctionResolver: Sendable {
         _ arguments: [FunctionArgument], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
         var candidates: [ScalarFunction] = overloads.map(\.callable)
-        // Users may have had a function of this name before the native one existed.
+        // A user-defined function of this name may predate the native one.
         let hidesNative: Bool =
             name.name == "sai_analyze" && candidates.contains { $0.argumentTypes.count == arguments.count }
         if name.keyspace == nil, !hidesNative {
-            // A generic native function that refuses these arguments is not a candidate.
+            // A generic native function that rejects these arguments is not a candidate.
             candidates += others + ((try? ScalarFunctions.candidates(name.name, arguments, receiver)) ?? [])
         }
         let chosen: ScalarFunction = try ScalarFunctions.pick(name.shown, among: candidates, arguments, receiver)
@@ -62,6 +62,6 @@ final class FunctionResolver: Sendable {
 }
 
 extension QualifiedName {
-    /// As errors about functions show it, without quotes.
+    /// The unquoted name, as used in errors about functions.
     var shown: String { keyspace.map { "\($0).\(name)" } ?? name }
 }

@@ -56,7 +56,7 @@ enum JSONFunctions {
             do throws(InvalidValue) {
                 return try type.valueBytes(ofWholeJSON: document)
             } catch {
-                // The class of the failure is a part of what Cassandra says here, and nothing else is.
+                // Cassandra includes the exception class in this message only.
                 throw .functionFailure(
                     message: "org.apache.cassandra.serializers.MarshalException: \(error.description)",
                     keyspace: "system", function: String(name.dropFirst(7)), argumentTypes: ["text"])
@@ -72,7 +72,7 @@ extension CQLType {
         return try valueBytes(ofJSON: json)
     }
 
-    /// Whether a value without bytes means nothing, so that functions take it for null.
+    /// Whether an empty value is meaningless for this type, so that functions treat it as null.
     var isEmptyMeaningless: Bool {
         switch kind {
         case .ascii, .text, .blob, .custom: false

@@ -1,9 +1,9 @@
 import CQL
 import DataModel
 
-/// Masks of columns, as functions of their values.
+/// Column masks, as functions of the column's value.
 extension MaskingFunctions {
-    /// What a mask makes of a column's values: a function of one argument.
+    /// Returns a mask as a function of one argument, the column's value.
     static func function(of mask: MaskDefinition, for type: CQLType) throws(CQLError) -> ScalarFunction {
         let types: [CQLType] = [type] + mask.argumentTypes(for: type)
         let name: String = mask.function.rawValue
@@ -17,12 +17,12 @@ extension MaskingFunctions {
         }
     }
 
-    /// As `function(of:for:)`, for a mask that is in the schema.
+    /// Like `function(of:for:)`, for a mask that is already in the schema.
     ///
     /// - Parameter user: the user-defined function that the mask names.
     static func established(_ mask: MaskDefinition, for type: CQLType, _ user: UserFunction?) -> ScalarFunction {
         if let user { return calling(user, mask.arguments, for: type) }
-        // It was tried before it came into the schema. Should it fail nevertheless, nothing is shown rather than values.
+        // The mask was validated before it entered the schema. If it fails anyway, return null rather than the value.
         return (try? function(of: mask, for: type))
             ?? ScalarFunction("system.mask_null", [type.frozen], returns: type.frozen) { _, _ throws(CQLError) in nil }
     }
@@ -42,7 +42,7 @@ extension MaskingFunctions {
 }
 
 extension CompiledColumn {
-    /// A value as those see it who see masks.
+    /// Applies the column's mask, if it has one.
     func masked(_ value: [UInt8]?, _ bindings: Bindings) throws(CQLError) -> [UInt8]? {
         guard let mask else { return value }
         return try mask.call([value], bindings)

@@ -2,10 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// Functions that show values as if they were masked: `mask_null`, `mask_default`, `mask_replace`, `mask_inner`,
-/// `mask_outer` and `mask_hash`.
+/// The masking functions: `mask_null`, `mask_default`, `mask_replace`, `mask_inner`, `mask_outer` and `mask_hash`.
 enum MaskingFunctions {
-    /// Nil for another name.
+    /// Returns nil if the name is not a masking function.
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
@@ -29,13 +28,13 @@ enum MaskingFunctions {
         }
     }
 
-    /// A call and how its faults are worded.
+    /// Validates the arguments of a call and builds its error messages.
     private struct Call {
         let name: String
         let arguments: [FunctionArgument]
         let receiver: CQLType?
 
-        /// The type of the first argument, checked with the number of arguments.
+        /// Checks the number of arguments and returns the type of the first.
         func types(_ parameters: String, _ counts: ClosedRange<Int>) throws(CQLError) -> [CQLType] {
             guard counts.contains(arguments.count) else {
                 throw .invalid(message: "Invalid number of arguments for function system.\(name)(\(parameters))")
@@ -59,7 +58,7 @@ enum MaskingFunctions {
 
     // MARK: Fixed values
 
-    /// What `mask_default` shows for every value of a type.
+    /// Returns the fixed value that `mask_default` uses for a type.
     private static func masked(_ type: CQLType) throws(CQLError) -> [UInt8] {
         switch type {
         case .ascii, .text: return Array("****".utf8)
@@ -93,9 +92,9 @@ enum MaskingFunctions {
         return values
     }
 
-    // MARK: Texts
+    // MARK: Text
 
-    /// `mask_inner` leaves so many characters at both ends, `mask_outer` leaves the others.
+    /// `mask_inner` exposes the given numbers of characters at each end. `mask_outer` exposes the rest.
     private static func partial(_ call: Call) throws(CQLError) -> ScalarFunction {
         let parameters = "[text|varchar|ascii], int, int, [text]"
         let type: CQLType = try call.types(parameters, 3...4)[0]

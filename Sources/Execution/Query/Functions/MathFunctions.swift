@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// `abs`, `exp`, `log`, `log10` and `round`: of every numeric type, with a result of the same type.
+/// `abs`, `exp`, `log`, `log10` and `round` for every numeric type. The result has the argument's type.
 enum MathFunctions {
     static func functions(_ name: String) -> [ScalarFunction] {
         Number.types.map { type in
@@ -34,7 +34,7 @@ enum MathFunctions {
         }
     }
 
-    /// Half up, towards the larger number, as Java rounds; decimals away from zero.
+    /// Rounds halves toward positive infinity, as Java does. Decimals round halves away from zero.
     private static func rounded(_ number: Number) throws(ArithmeticFailure) -> Number {
         switch number {
         case .integer, .varint: return number
@@ -49,7 +49,7 @@ enum MathFunctions {
         return value - below >= 0.5 ? below + 1 : below
     }
 
-    /// Of whole numbers the whole part of the result, cut where its type ends.
+    /// For integer types, the result is truncated to an integer within the type's range.
     private static func elementary(_ name: String, _ number: Number) throws(ArithmeticFailure) -> Number {
         switch number {
         case .integer(let value): return .double(double(name, Double(value)))

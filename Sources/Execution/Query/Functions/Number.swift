@@ -1,7 +1,7 @@
 package import DataModel
 import Primitives
 
-/// A value of one of the numeric types, to calculate with.
+/// A value of a numeric type, for arithmetic.
 package enum Number: Sendable {
     case integer(Int64)
     case float(Float)
@@ -9,14 +9,11 @@ package enum Number: Sendable {
     case varint(BigInteger)
     case decimal(DecimalValue)
 
-    /// The numeric types.
     package static let types: [CQLType] = [
         .tinyint, .smallint, .int, .bigint, .float, .double, .decimal, .varint, .counter,
     ]
 
-    /// Nil for an empty value, which is no number.
-    ///
-    /// - Parameter bytes: of a value of `type`.
+    /// Decodes a value of `type`. Returns nil for an empty value.
     package init?(_ bytes: [UInt8], _ type: CQLType) throws(ArithmeticFailure) {
         if bytes.isEmpty { return nil }
         switch type {
@@ -38,7 +35,7 @@ package enum Number: Sendable {
 
     private static func bits(_ bytes: [UInt8]) -> UInt64 { bytes.reduce(UInt64(0)) { $0 << 8 | UInt64($1) } }
 
-    // MARK: As another kind
+    // MARK: Conversions
 
     package var doubleValue: Double {
         switch self {
@@ -59,7 +56,7 @@ package enum Number: Sendable {
         }
     }
 
-    /// The whole part. Floating-point numbers stop at the ends of the range, whole numbers lose their upper bits.
+    /// Returns the integer part. Floating-point values saturate, and larger integers lose their high bits.
     package func int64Value() throws(ArithmeticFailure) -> Int64 {
         switch self {
         case .integer(let number): return number
@@ -70,7 +67,7 @@ package enum Number: Sendable {
         }
     }
 
-    /// The whole part of a floating-point number, at most the largest of `Integer`; zero for what is no number.
+    /// Truncates toward zero and saturates at the bounds of `Integer`. NaN becomes zero.
     static func cut<Integer: FixedWidthInteger>(_ number: Double, to type: Integer.Type = Int64.self) -> Integer {
         if number.isNaN { return 0 }
         return Integer(exactly: number.rounded(.towardZero)) ?? (number < 0 ? .min : .max)
@@ -85,7 +82,7 @@ package enum Number: Sendable {
         }
     }
 
-    /// Whole numbers take the way of floating-point ones, and their scale, wherever that loses nothing: as in Java.
+    /// As in Java, integers are converted through `double`, and get its scale, whenever that is lossless.
     package func decimalValue() throws(ArithmeticFailure) -> DecimalValue {
         switch self {
         case .decimal(let number): return number
@@ -99,7 +96,7 @@ package enum Number: Sendable {
 
     // MARK: Bytes
 
-    /// The bytes of the number as a value of a type.
+    /// Encodes the number as a value of a type.
     package func bytes(of type: CQLType) throws(ArithmeticFailure) -> [UInt8] {
         switch type {
         case .float: return SelectorEvaluation.int(Int32(bitPattern: floatValue.bitPattern))
@@ -121,7 +118,7 @@ package enum Number: Sendable {
         }
     }
 
-    /// The whole part for the types below `bigint`: floating-point numbers stop at the ends of `int` first.
+    /// Returns the integer part for types narrower than `bigint`. Floating-point values first saturate to `int`.
     private func narrowValue() throws(ArithmeticFailure) -> Int64 {
         switch self {
         case .float(let number): return Int64(Number.cut(Double(number), to: Int32.self))

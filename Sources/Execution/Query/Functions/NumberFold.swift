@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// Sums and averages. Whole numbers wrap in their own type, as Cassandra's do; averages cut towards zero.
+/// `sum` and `avg`. Integer sums wrap in their own type, as in Cassandra. Integer averages truncate toward zero.
 enum NumberFold {
-    /// Nil for a type that is no number.
+    /// Returns nil for a non-numeric type.
     static func maker(_ type: CQLType, isAverage: Bool) -> (@Sendable () -> any AggregateState)? {
         switch type {
         case .tinyint: return { IntegerFold<Int8>(isAverage: isAverage) }
@@ -48,14 +48,14 @@ private final class IntegerFold<Integer: FixedWidthInteger>: DivisibleState {
     }
 }
 
-/// Adds with a running correction for what rounding loses (Kahan's summation).
+/// Sums with a running correction for rounding error (Kahan summation).
 private final class FloatFold: AggregateState {
     private let type: CQLType
     private let isAverage: Bool
     private var sum: Double = 0
     private var correction: Double = 0
     private var plain: Double = 0
-    /// The sum of the numbers made so small that it stays finite: for averages of numbers whose sum does not.
+    /// The sum scaled down so that it stays finite, for averages whose true sum overflows.
     private var small: Double = 0
     private var hasInfinity = false
     private var count: Double = 0
@@ -79,7 +79,7 @@ private final class FloatFold: AggregateState {
     }
 
     func result() throws(CQLError) -> [UInt8]? {
-        // Infinities make the correction meaningless; the plain sum still is what it should be.
+        // Infinities make the correction meaningless, but the plain sum is still correct.
         let corrected: Double = sum + correction
         let total: Double = corrected.isNaN && plain.isInfinite ? plain : corrected
         var number: Double = total
@@ -92,7 +92,7 @@ private final class FloatFold: AggregateState {
     }
 }
 
-/// Exact, whatever the size.
+/// Exact at any size.
 private final class VarintFold: AggregateState {
     private let isAverage: Bool
     private var sum = BigInteger.zero
@@ -114,8 +114,8 @@ private final class VarintFold: AggregateState {
     }
 }
 
-/// The sum is exact up to the digits that numbers may have. The average has no more places behind the point than the
-/// numbers have: it is corrected by a share of the difference with every number, rounded half to even, as in Cassandra.
+/// The sum is exact up to the digit limit of decimals. The average is a running mean that keeps the scale of its inputs
+/// and rounds half to even at each step, as in Cassandra.
 private final class DecimalFold: AggregateState {
     private let isAverage: Bool
     private var value = DecimalValue.zero

@@ -1,11 +1,11 @@
 package import CQL
 package import DataModel
 
-/// A function of values that gives one value: built in, user-defined, or made up for a place in a statement such as `m[k]`.
+/// A scalar function: native, user-defined, or synthesized for an expression such as `m[k]`.
 package struct ScalarFunction: Sendable {
     package typealias Body = @Sendable ([[UInt8]?], borrowing Bindings) throws(CQLError) -> [UInt8]?
 
-    /// With its keyspace, as error texts and result columns show it.
+    /// The qualified name, as used in error messages and result columns.
     package let name: String
     package let argumentTypes: [CQLType]
     package let returnType: CQLType
@@ -27,7 +27,7 @@ package struct ScalarFunction: Sendable {
         self.body = body
     }
 
-    /// - Parameter argumentTypes: nil for those of the function.
+    /// - Parameter argumentTypes: nil to use the function's declared types.
     init(_ user: UserFunction, argumentTypes: [CQLType]? = nil, body: @escaping Body) {
         self.init(
             user.name, argumentTypes ?? user.definition.signature.argumentTypes, returns: user.definition.returnType,
@@ -38,7 +38,7 @@ package struct ScalarFunction: Sendable {
     /// The name without its keyspace.
     package var shortName: String { name.split(separator: ".").last.map(String.init) ?? name }
 
-    /// Calls the function; nil is null.
+    /// Calls the function. Nil represents null.
     package func call(_ arguments: [[UInt8]?], _ bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? {
         try bindings.work.add(call: self, arguments)
         let result: [UInt8]? = try body(arguments, bindings)

@@ -2,12 +2,12 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// The built-in functions, found by name and by what they are given.
+/// Resolves native functions by name and arguments.
 package enum ScalarFunctions {
-    /// Where a function is called: error texts differ.
+    /// Where a function is called, which affects error messages.
     package enum Place: Sendable { case selection, term }
 
-    /// - Parameter receiver: the type that is wanted of the result; nil when any will do.
+    /// - Parameter receiver: the expected result type, or nil if any type is accepted.
     package static func resolve(
         _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in place: Place
     ) throws(CQLError) -> ScalarFunction {
@@ -15,7 +15,7 @@ package enum ScalarFunctions {
         return function
     }
 
-    /// As `resolve`; nil when no function has the name.
+    /// Like `resolve`, but returns nil if no function has the name.
     static func find(
         _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
@@ -24,7 +24,7 @@ package enum ScalarFunctions {
         return candidates.isEmpty ? nil : try pick(name.name, among: candidates, arguments, receiver)
     }
 
-    /// As `choose`, with a more exact error if there is only one candidate.
+    /// Like `choose`, with a more precise error if there is only one candidate.
     static func pick(
         _ name: String, among candidates: [ScalarFunction], _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -33,7 +33,7 @@ package enum ScalarFunctions {
         return candidates[0]
     }
 
-    /// The one of several functions of a name that its arguments mean.
+    /// Chooses the overload that matches the arguments.
     static func choose(
         _ name: String, among candidates: [ScalarFunction], _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -52,7 +52,7 @@ package enum ScalarFunctions {
         return found
     }
 
-    /// The candidate that is wanted exactly, or all those that would do.
+    /// Returns the exact match, or else all compatible candidates.
     static func matches(
         _ candidates: [ScalarFunction], _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) -> (exact: ScalarFunction?, compatible: [ScalarFunction]) {
@@ -69,7 +69,7 @@ package enum ScalarFunctions {
         return (nil, compatible)
     }
 
-    /// The only function of its name says exactly what does not fit.
+    /// Checks the arguments of a function without overloads, and reports exactly which one does not match.
     static func check(_ function: ScalarFunction, _ arguments: [FunctionArgument]) throws(CQLError) {
         let types: [CQLType] = function.argumentTypes
         guard types.count == arguments.count else {
@@ -98,7 +98,7 @@ package enum ScalarFunctions {
             message: place == .selection ? "Unknown function '\(shown)'" : "Unknown function \(shown) called")
     }
 
-    /// Whether a value of one type may stand where another is wanted: the same, or one whose bytes mean the same there.
+    /// Returns whether a value of `type` can be used as `wanted`: the types are equal or binary compatible.
     package static func isAssignable(_ type: CQLType, to wanted: CQLType) -> Bool {
         if type.frozen == wanted.frozen { return true }
         switch (type, wanted) {
@@ -194,7 +194,7 @@ package enum ScalarFunctions {
 }
 
 extension CQLError {
-    /// What a function answers that cannot do what it was asked.
+    /// Returns the error for a native function that fails during execution.
     static func functionFailure(_ name: String, _ types: [CQLType], _ detail: String) -> CQLError {
         let texts: [String] = types.map(\.cqlName)
         let short = String(name.drop { $0 != "." }.dropFirst())

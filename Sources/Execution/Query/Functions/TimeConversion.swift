@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// Functions between dates, timestamps and time-based identifiers.
+/// Conversions between dates, timestamps and time UUIDs.
 enum TimeConversion {
     static let millisecondsPerDay: Int64 = 86_400_000
 
@@ -12,7 +12,7 @@ enum TimeConversion {
     }
 
     static func floorQuotient(_ value: Int64, _ by: Int64) -> Int64 {
-        // The smallest values of all have no multiple below them: they wrap, as everything out of range does.
+        // The smallest values have no multiple below them. They wrap, like any other overflow.
         (value &- floorModulo(value, by)) / by
     }
 
@@ -30,7 +30,7 @@ enum TimeConversion {
         (number(bytes) - (1 << 31)) * millisecondsPerDay
     }
 
-    /// The moment that a value of a type of moments stands for; nil for an identifier that has none.
+    /// Returns a date, timestamp or time UUID in milliseconds since 1970. Nil for a UUID that is not time-based.
     static func milliseconds(_ bytes: [UInt8], _ type: CQLType) -> Int64? {
         switch type {
         case .date: milliseconds(ofDate: bytes)
@@ -39,7 +39,7 @@ enum TimeConversion {
         }
     }
 
-    /// A moment as a `date` or as a `timestamp`.
+    /// Encodes a time as a `date` or a `timestamp`.
     static func bytes(milliseconds: Int64, _ type: CQLType) -> [UInt8] {
         type == .date ? date(milliseconds: milliseconds) : SelectorEvaluation.bigint(milliseconds)
     }
@@ -79,7 +79,7 @@ enum TimeConversion {
         ]
     }
 
-    /// The smallest or the greatest identifier of a moment, in the order of identifiers.
+    /// Returns the function that gives the smallest or largest time UUID of a timestamp, in `timeuuid` order.
     static func bound(_ name: String, isUpper: Bool) -> ScalarFunction {
         function(name, .timestamp, .timeuuid) { bytes in
             let ticks: Int64 = number(bytes) &* 10_000 &+ UUID.unixEpoch &+ (isUpper ? 9_999 : 0)

@@ -41,7 +41,7 @@ final class UserAggregateState: AggregateState {
 
     var heldByteCount: Int { aggregation.heldByteCount }
 
-    /// - Parameter value: a tuple of the row's arguments, so that null arguments arrive too.
+    /// - Parameter value: a tuple of the row's arguments, so that null arguments are passed too.
     func add(_ value: [UInt8]?) throws(CQLError) {
         let tuple: [UInt8] = value ?? []
         var arguments: [[UInt8]?] = []

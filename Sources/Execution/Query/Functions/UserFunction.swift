@@ -34,7 +34,7 @@ final class UserFunction: Sendable {
         self.isEnabled = isEnabled
     }
 
-    /// With its keyspace.
+    /// The qualified name.
     var name: String { "\(keyspace).\(definition.signature.name)" }
 
     /// Whether the same arguments may give another result. True until the body is compiled.
@@ -55,7 +55,7 @@ final class UserFunction: Sendable {
         }
     }
 
-    /// Refuses a new function whose body does not compile within the limit.
+    /// Rejects a new function whose body does not compile within the step limit.
     func checkBody() throws(CQLError) { _ = try compile(stepLimit: JavaLimits.compilationStepCount) }
 
     /// The compiled body. The first use is charged for compiling it; if that exceeds the meter, a retry finds it compiled.

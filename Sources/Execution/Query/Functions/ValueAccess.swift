@@ -2,7 +2,7 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// Functions that take a part out of a value: what `u.f`, `m[k]`, `s[v]` and `m[a..b]` call.
+/// Accessor functions that implement `u.f`, `m[k]`, `s[v]` and `m[a..b]`.
 extension ScalarFunction {
     /// The field of a tuple or user-defined type.
     package static func field(_ index: Int, of type: CQLType, named name: String) -> ScalarFunction {
@@ -71,8 +71,8 @@ extension ScalarFunction {
         }
     }
 
-    /// The part of a map or set between two keys, both included. A bound that is not there is given as null. Nothing
-    /// between them is null, but for frozen collections, which can be empty.
+    /// The slice of a map or set between two inclusive keys. A missing bound is passed as null. An empty slice is null,
+    /// except for frozen collections, which can be empty.
     package static func slice(
         of type: CQLType, named name: String, hasLower: Bool, hasUpper: Bool
     ) throws(CQLError) -> ScalarFunction {
@@ -123,7 +123,7 @@ extension ScalarFunction {
         } catch { throw .invalid(message: "Not enough bytes to read a map") }
     }
 
-    /// A collection, tuple, vector or value of a user-defined type, made of its parts.
+    /// Constructs a collection, tuple, vector or user-defined type value from its parts.
     package static func construction(of type: CQLType, partCount: Int) -> ScalarFunction {
         var types: [CQLType] = []
         for index in 0..<partCount {
@@ -171,7 +171,7 @@ extension ScalarFunction {
         }
     }
 
-    /// A whole row as one JSON object.
+    /// Formats an entire row as one JSON object.
     package static func jsonRow(_ columns: [(name: String, type: CQLType)]) -> ScalarFunction {
         let limits: [Int] = columns.map(\.type.jsonByteLimit)
         return ScalarFunction("json", columns.map(\.type), returns: .text) { arguments, _ throws(CQLError) in

@@ -1,6 +1,6 @@
 import CQL
 
-/// Bounds the bytes of values that are held together: a statement may name a large column many thousand times.
+/// Bounds the total size of values held at once, because a statement may name a large column thousands of times.
 struct ValueBudget {
     private static let argumentByteLimit: Int = 64 << 20
     private var byteCount: Int = 0

@@ -2,9 +2,9 @@ import CQL
 import DataModel
 import Primitives
 
-/// How alike two vectors are, from 0 to 1: `similarity_cosine`, `similarity_euclidean` and `similarity_dot_product`.
+/// Vector similarity, from 0 to 1: `similarity_cosine`, `similarity_euclidean` and `similarity_dot_product`.
 enum VectorFunctions {
-    /// Nil for another name.
+    /// Returns nil if the name is not a similarity function.
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
@@ -33,7 +33,7 @@ enum VectorFunctions {
         return similarity(name, types[0])
     }
 
-    /// A literal in brackets is a vector of as many numbers as it shows.
+    /// A list literal is a vector whose dimension is its element count.
     private static func vectorType(_ argument: FunctionArgument) -> CQLType? {
         if case .list(let elements)? = argument.term {
             let type = CQLType.vector(.float, dimension: elements.count)

@@ -3,11 +3,11 @@ import DataModel
 import Primitives
 import Synchronization
 
-/// Limits the work that a request does without giving other requests of its shard a turn.
+/// Limits the work that a request does without yielding to other requests on its shard.
 ///
 /// A unit is roughly a nanosecond. It is estimated from bytes and digits, so the outcome does not depend on the load.
-/// All statements of a write share one meter. A read empties its meter after each row, where it can yield, and each part
-/// of a read that runs in parallel has its own.
+/// All statements of a write share one meter. A read resets its meter after each row, where it can yield, and each
+/// concurrent part of a read has its own.
 final class WorkMeter: Sendable {
     static let limit: Int = 1 << 30
     /// What a function costs for each byte that it converts.
@@ -23,7 +23,7 @@ final class WorkMeter: Sendable {
                 + "conditions or long varint and decimal values")
     }
 
-    /// Empties the meter and returns its units. No other shard may be using it.
+    /// Resets the meter and returns its units. No other shard may be using it.
     @discardableResult
     func reset() -> Int {
         let count: Int = unitCount.load(ordering: .relaxed)
@@ -62,7 +62,7 @@ final class WorkMeter: Sendable {
         if type.hasBigNumbers { try addNumbers(in: json) }
     }
 
-    /// Counts a call before it is made.
+    /// Counts a call before it runs.
     func add(call function: ScalarFunction, _ arguments: [[UInt8]?]) throws(CQLError) {
         let isPrinted: Bool = function.returnType.kind == .text || function.returnType.kind == .ascii
         var count: Int = 256
@@ -84,14 +84,14 @@ final class WorkMeter: Sendable {
     /// Whether the numbers in a value can be converted to digits within the limit.
     static func canPrint(_ value: RawSpan, as type: CQLType) -> Bool { (try? printing(value, type)) ?? 0 <= limit }
 
-    /// The units of going through a value once. A collection begins with the number of its elements.
+    /// The cost of traversing a value once. A collection starts with its element count.
     private static func walking(_ value: [UInt8], _ type: CQLType) -> Int {
         guard type.isCollection else { return value.count }
         let elementCount: Int = value.prefix(4).reduce(0) { $0 << 8 | Int($1) }
         return value.count / 8 + 64 * min(elementCount, value.count / 4)
     }
 
-    /// The units of converting a number to or from digits.
+    /// The cost of converting a number to or from digits.
     private static func conversion(_ digitCount: Int) -> Int { digitCount * digitCount / 128 }
 
     private func addNumbers(in json: JSONValue) throws(CQLError) {
@@ -111,12 +111,12 @@ final class WorkMeter: Sendable {
     private func addConversion(of text: String) throws(CQLError) {
         guard text.utf8.count > WorkMeter.shortByteCount else { return }
         let runs: [Substring.UTF8View] = text.utf8.split { $0 &- UInt8(ascii: "0") > 9 && $0 != UInt8(ascii: ".") }
-        // Longer numbers are refused with their own message.
+        // Longer numbers are rejected with a separate message.
         for run in runs where run.count <= 80_000 { try add(WorkMeter.conversion(run.count)) }
     }
 
     private func addNumbers(in value: [UInt8], _ type: CQLType) throws(CQLError) {
-        // A malformed value is refused when it is validated.
+        // A malformed value is rejected when it is validated.
         try add((try? WorkMeter.printing(value.span.bytes, type)) ?? 0)
     }
 

@@ -14,7 +14,7 @@ package struct CollectionSize {
         type.kind == .list || type.kind == .set || type.kind == .map
     }
 
-    /// - Parameter count: the bytes of its path and its value.
+    /// - Parameter count: the size of the cell's path and value.
     package mutating func addCell(byteCount count: Int) {
         cellCount += 1
         byteCount += CollectionSize.cellOverheadByteCount + count

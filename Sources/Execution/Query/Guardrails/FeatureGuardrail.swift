@@ -23,7 +23,7 @@ package enum FeatureGuardrail: String, CaseIterable, Sendable {
         self == .timeWindowsWithoutTTL || self == .intersectFiltering ? rawValue + "_warned" : nil
     }
 
-    /// - Parameter use: names this use of the feature; nil for the feature's own name.
+    /// - Parameter use: describes this use of the feature, or nil for the feature's name.
     func violation(_ use: String? = nil, isFailure: Bool) -> GuardrailViolation {
         let text: String = "\(use ?? feature) is not \(isFailure ? "allowed" : "recommended")"
         return GuardrailViolation(rawValue, reason.map { "\(text). \($0)" } ?? text, isFailure: isFailure)

@@ -49,7 +49,7 @@ extension GuardrailCheck {
         try product(parts, table.clustering, bindings, of: "clustering key")
     }
 
-    /// Checks the product after each column, with repeated values, as Cassandra does.
+    /// Checks the Cartesian product after each column, counting duplicate values, as Cassandra does.
     private mutating func product(
         _ parts: [ClusteringPart], _ columns: [CompiledColumn], _ bindings: Bindings, of subject: String
     ) throws(CQLError) {
@@ -79,7 +79,7 @@ extension SelectPlan {
             || Set(filters.filter { !$0.column.isPrimaryKey }.map(\.column.name)).count > 1
     }
 
-    /// False when a LIMIT makes the page size irrelevant.
+    /// Returns false if a LIMIT makes the page size irrelevant.
     fileprivate func isPaged(by pageSize: Int, _ bindings: Bindings) throws(CQLError) -> Bool {
         if isRanked { return false }
         guard !isAggregate, let bytes = try limit?.evaluate(bindings).bytes, bytes.count == 4 else { return true }

@@ -78,7 +78,7 @@ extension GuardrailCheck {
         }
     }
 
-    /// - Parameter keyspace: as the statement has left it.
+    /// - Parameter keyspace: the keyspace after the statement.
     private mutating func checkResult(of statement: Statement, _ keyspace: KeyspaceDefinition) throws(CQLError) {
         switch statement {
         case .createKeyspace, .alterKeyspace:
@@ -143,7 +143,7 @@ extension TypeName {
         case .map(let key, let value): key.vectorDimensions + value.vectorDimensions
         case .tuple(let fields): fields.flatMap(\.vectorDimensions)
         case .custom:
-            // A class name can spell a vector too. One that cannot be resolved is refused when the statement is applied.
+            // A class name can denote a vector too. An unknown class is rejected when the statement is applied.
             (try? TypeResolver(keyspace: KeyspaceDefinition(name: "", replication: [:])).resolve(self))?
                 .vectorDimensions ?? []
         case .native, .userDefined: []

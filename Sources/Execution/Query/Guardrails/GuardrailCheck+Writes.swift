@@ -4,7 +4,7 @@ import Primitives
 
 /// Guardrails on INSERT, UPDATE and DELETE. Sizes are counted as in Cassandra, so that its thresholds mean the same here.
 extension GuardrailCheck {
-    /// The bytes of the cell of one element.
+    /// The size of one element's cell.
     private struct Element {
         let pathByteCount: Int
         let valueByteCount: Int
@@ -15,7 +15,7 @@ extension GuardrailCheck {
     static let listPathByteCount: Int = 16
 
     /// - Parameters:
-    ///   - bindings: those of the step, with a work meter that the write itself does not use.
+    ///   - bindings: the step's bindings, with a work meter that the write itself does not use.
     ///   - now: the node's clock, in microseconds since 1970.
     mutating func write(_ step: ModificationExecution, _ bindings: Bindings, now: Int64) throws(CQLError) {
         let plan: ModificationPlan = step.plan

@@ -1,4 +1,4 @@
-/// The guardrails and rate limits that are in force on a node. Those that are not set have no entry.
+/// The guardrails and rate limits in effect on a node. Those that are not set have no entry.
 package struct GuardrailSettings: Hashable, Sendable {
     /// Counts, bytes, percentages or microseconds.
     package var warnThresholds: [ThresholdGuardrail: Int] = [:]
@@ -22,7 +22,7 @@ package struct GuardrailSettings: Hashable, Sendable {
         min(warnThresholds[guardrail] ?? .max, failThresholds[guardrail] ?? .max)
     }
 
-    /// The more severe of the thresholds that a value violates.
+    /// Returns the most severe threshold that a value violates.
     func violatedThreshold(_ guardrail: ThresholdGuardrail, _ value: Int) -> (limit: Int, isFailure: Bool)? {
         if let limit = failThresholds[guardrail], guardrail.isViolated(by: value, threshold: limit) {
             return (limit, true)
@@ -40,14 +40,14 @@ package struct GuardrailSettings: Hashable, Sendable {
         return guardrail.violation(subject(), value, limit, isFailure: isFailure)
     }
 
-    /// Whether reads and writes have to be checked. The two guardrails that are set by default do not count:
-    /// one concerns only the schema, and the other is `TimestampLimit`.
+    /// Whether reads and writes have to be checked. The two guardrails that are enabled by default do not count: one
+    /// applies only to the schema, and the other is `TimestampLimit`.
     var guardsRequests: Bool {
         !warnThresholds.isEmpty || failThresholds.keys.contains { $0 != .maximumTimestamp } || !disabledFeatures.isEmpty
             || !warnedFeatures.isSubset(of: [.timeWindowsWithoutTTL]) || !lists.isEmpty || rates != RateLimits()
     }
 
-    /// What remains for superusers, and for all clients where nobody logs in.
+    /// The guardrails that still apply to superusers, and to all clients if authentication is disabled.
     var forExemptClients: GuardrailSettings {
         var settings: GuardrailSettings = GuardrailSettings()
         settings.warnedFeatures = warnedFeatures.intersection([.timeWindowsWithoutTTL])

@@ -1,10 +1,10 @@
 import Primitives
 import Synchronization
 
-/// What the shards of a node share of guardrails and rate limits: the settings, the token buckets and the counts.
+/// The guardrail and rate limit state that all shards of a node share: settings, token buckets and violation counts.
 package final class NodeGuardrails: Sendable {
     package struct Counts: Sendable {
-        /// By the name of the guardrail.
+        /// Keyed by guardrail name.
         package var warnings: [String: Int] = [:]
         package var failures: [String: Int] = [:]
     }
@@ -20,7 +20,7 @@ package final class NodeGuardrails: Sendable {
         self.current = Mutex(settings)
     }
 
-    /// Requests use the copy that their shard has.
+    /// Requests use their shard's copy of the settings.
     package internal(set) var settings: GuardrailSettings {
         get { current.withLock { $0 } }
         set { current.withLock { $0 = newValue } }
@@ -30,7 +30,7 @@ package final class NodeGuardrails: Sendable {
 
     package func refusedCount(_ kind: RateLimits.Kind) -> Int { limiter(kind).refusedCount }
 
-    /// Has `hear` called for each violation, on any thread.
+    /// Sets the callback for violations. It may be called on any thread.
     package func listen(_ hear: @escaping @Sendable (GuardrailViolation) -> Void) {
         listener.set(hear)
     }

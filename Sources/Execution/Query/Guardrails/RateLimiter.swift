@@ -1,7 +1,7 @@
 import Synchronization
 
-/// The token buckets of one kind of rate limit. All shards of a node share them, so a limit does not depend on
-/// which shards a client is connected to. They are striped, so that requests for different keys rarely meet at a lock.
+/// The token buckets of one kind of rate limit. All shards of a node share them, so a limit does not depend on which
+/// shards a client is connected to. They are striped, so that different keys rarely contend for a lock.
 final class RateLimiter: Sendable {
     private final class Stripe: Sendable {
         let buckets: Mutex<TokenBuckets> = Mutex(TokenBuckets())
@@ -31,6 +31,6 @@ final class RateLimiter: Sendable {
         hash ^ UInt64(perSecond) &* 0x9E37_79B9_7F4A_7C15
     }
 
-    /// The highest bits of a token are alike within a token range, and the lowest choose the set.
+    /// Uses the middle bits: the high bits are similar within a token range, and the low bits choose the set.
     private func stripe(_ key: UInt64) -> Stripe { stripes[Int(key >> 32) % stripes.count] }
 }

@@ -1,4 +1,4 @@
-/// The requests per second that a node coordinates for one role or one partition.
+/// Limits on the requests per second that a node coordinates for one role or one partition.
 package struct RateLimits: Hashable, Sendable {
     /// The raw values are the names of the settings.
     package enum Kind: String, CaseIterable, Sendable {
@@ -21,12 +21,12 @@ package struct RateLimits: Hashable, Sendable {
     package static let maximumPerSecond: Int = 10_000_000
 
     package var standard: [Kind: Int] = [:]
-    /// By role, or by `keyspace.table`; 0 for no limit.
+    /// Keyed by role or by `keyspace.table`. 0 means no limit.
     package var overrides: [Kind: [String: Int]] = [:]
 
     package init() {}
 
-    /// A superuser is limited only by name.
+    /// A superuser is limited only by an override that names it.
     func limit(of actor: Actor) -> Limit? {
         guard let limit = limit(.role, actor.role), limit.isOverride || !actor.isSuperuser else { return nil }
         return limit

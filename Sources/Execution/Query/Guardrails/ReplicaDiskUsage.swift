@@ -1,6 +1,6 @@
 package import Cluster
 
-/// The nodes that are above their guardrails on disk usage, as one shard knows them.
+/// One shard's view of the nodes that exceed their disk usage guardrails.
 package struct ReplicaDiskUsage: Sendable {
     /// The raw values are Cassandra's, for `DISK_USAGE` in gossip.
     package enum State: String, Sendable {
@@ -9,10 +9,10 @@ package struct ReplicaDiskUsage: Sendable {
         case full = "FULL"
     }
 
-    /// As in Cassandra, not every write is warned.
+    /// As in Cassandra, not every write gets a warning.
     private static let warningIntervalNanoseconds: UInt64 = 1_800_000_000_000
 
-    /// No entry is `.spacious`.
+    /// A node without an entry is `.spacious`.
     package var states: [NodeID: State] = [:]
     private var nextWarningNanoseconds: UInt64 = 0
 

@@ -9,7 +9,7 @@ import Storage
 extension ShardGroup {
     package var guardrails: NodeGuardrails { executors[0].node.guardrails }
 
-    /// Returns when every shard checks new requests against these settings.
+    /// Installs the settings on every shard, and returns when all apply them to new requests.
     package func publish(_ settings: GuardrailSettings) async throws {
         guardrails.settings = settings
         for shard in executors.indices {
@@ -28,7 +28,7 @@ extension ShardGroup {
 }
 
 extension Login {
-    /// Guardrails apply to neither superusers nor clients without a login, as in Cassandra.
+    /// As in Cassandra, guardrails apply to neither superusers nor unauthenticated clients.
     var isBoundByGuardrails: Bool { !actor.isSuperuser }
 }
 
@@ -71,7 +71,7 @@ extension ShardExecutor {
         _ plan: SelectPlan, _ functions: FunctionUses, _ values: [TermValue], _ context: RequestContext
     ) throws -> [String] {
         let table: CompiledTable = plan.table
-        // A driver reads these tables to connect, also while its role is at its limit.
+        // A driver must read these tables to connect, even while its role is at its limit.
         let isExempt: Bool = SystemKeyspaceNames.isReadable(table.keyspace, table.name) && functions.called.isEmpty
         if !isExempt { try chargeRole(context) }
         let warnings: [String] = try checking(context) { check in
@@ -139,7 +139,7 @@ extension ShardExecutor {
         return check.warnings
     }
 
-    /// Replaces the advice to use ALLOW FILTERING for a client that may not.
+    /// Replaces the advice to use ALLOW FILTERING if a guardrail forbids it for the client.
     package func advising(_ failure: CQLError, for login: Login?) -> CQLError {
         guard isGuarded, case .invalid(let message) = failure, message.hasSuffix(SelectPlanner.filteringAdvice),
             guardrails(for: login).disabledFeatures.contains(.allowFiltering)

@@ -3,7 +3,7 @@ import DataModel
 import Environment
 import Primitives
 
-/// Rate limits. The coordinator charges a request before it reaches any replica, so a refused write is applied nowhere.
+/// Rate limits. The coordinator charges a request before contacting any replica, so a rejected write is never applied.
 extension ShardExecutor {
     func chargeRole(_ context: RequestContext, statementCount: Int = 1) throws(CQLError) {
         if context.isRateLimited, let login = context.login { try charge(login, max(1, statementCount)) }

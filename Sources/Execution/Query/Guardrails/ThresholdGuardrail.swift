@@ -42,7 +42,7 @@ package enum ThresholdGuardrail: String, CaseIterable, Sendable {
         return GuardrailViolation(rawValue, text, isFailure: isFailure)
     }
 
-    /// Nil where a failure differs from a warning only by the name of the threshold.
+    /// Returns nil if the failure message differs from the warning only in the name of the threshold.
     private func failure(_ subject: String, _ value: Int, _ limit: Int) -> String? {
         switch self {
         case .keyspaces: "Cannot have more than \(limit) keyspaces, aborting the creation of keyspace \(subject)"

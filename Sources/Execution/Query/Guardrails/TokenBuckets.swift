@@ -1,7 +1,8 @@
-/// Token buckets for any number of keys in constant memory. Each holds the requests of one second.
+/// Token buckets for any number of keys in constant memory. Each holds one second's worth of requests.
 ///
-/// A pure value. A bucket is stored as the time at which it is full again (the generic cell rate algorithm), in a set-associative
-/// table. A new key replaces the fullest bucket of its set, so busy keys stay, and no key is refused because of another one.
+/// A pure value. A bucket is stored as the time at which it is full again (the generic cell rate algorithm), in a
+/// set-associative table. A new key evicts the fullest bucket of its set, so busy keys stay, and no key is rejected
+/// because of another one.
 struct TokenBuckets {
     private struct Bucket {
         var key: UInt64 = 0
@@ -26,7 +27,7 @@ struct TokenBuckets {
         return true
     }
 
-    /// Returns the token of a request that another bucket has refused.
+    /// Refunds the token of a request that another bucket has rejected.
     mutating func putBack(_ key: UInt64, perSecond: Int) {
         let index: Int = place(of: key)
         guard buckets[index].key == key else { return }
@@ -36,7 +37,7 @@ struct TokenBuckets {
     /// The nanoseconds for one token, rounded up.
     private static func interval(_ perSecond: Int) -> UInt64 { UInt64((999_999_999 + perSecond) / perSecond) }
 
-    /// The bucket of a key, or the one that it would replace.
+    /// Returns the index of a key's bucket, or of the bucket that it would evict.
     private mutating func place(of key: UInt64) -> Int {
         if buckets.isEmpty { buckets = Array(repeating: Bucket(), count: TokenBuckets.capacity) }
         let first: Int = Int(key % UInt64(TokenBuckets.capacity / TokenBuckets.wayCount)) * TokenBuckets.wayCount

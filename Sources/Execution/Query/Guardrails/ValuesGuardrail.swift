@@ -15,7 +15,7 @@ package enum ValuesGuardrail: String, CaseIterable, Sendable {
 
     package func setting(_ treatment: Treatment) -> String { "\(rawValue)_\(treatment.rawValue)" }
 
-    /// The values that a list may have, in the order in which messages show them.
+    /// The values that a list may contain, in the order used in messages.
     package var choices: [String] {
         self == .tableProperties ? TableOptions.propertyNames.sorted() : Consistency.allCases.map(\.name)
     }

@@ -2,18 +2,18 @@ import CQL
 import DataModel
 import Primitives
 
-/// Columns whose elements or fields are cells of their own, as `ModificationExecution` writes them.
+/// Encodes multi-cell columns, with the same result as `ModificationExecution`.
 ///
-/// Hot: once per such column of a write. Only a set or map that does not come in order is copied.
+/// Hot: runs once per multi-cell column of a write. Only an unsorted set or map is copied.
 extension FastBuffers {
-    /// Writes what a statement does to the column of its cell at `index`; false for whatever is wrong, which the general way tells.
+    /// Encodes the change to the column at `index`. Returns false on any error, which the general path reports.
     @inline(never)
     func encodeCollection(
         _ index: Int, _ source: FastSource, _ statement: FastStatement, _ times: WriteTimes, _ row: inout RowWriter
     ) -> Bool {
         let cell: FastCell = statement.cells[index]
         guard let column = statement.prepared.fastWrite?.columns[index] else { return false }
-        // The elements that it had go, and those with the timestamp of this statement stay.
+        // Deletes the existing elements, but not those written with this statement's timestamp.
         let deletion: Deletion = Deletion(timestamp: times.timestamp &- 1, localSeconds: times.nowSeconds)
         if isNull(source), cell.change == .replace { row.columnDeletion(column: cell.column, deletion, to: &mutation) }
         do throws(CQLError) {
@@ -31,7 +31,7 @@ extension FastBuffers {
         } catch { return false }
     }
 
-    /// False when the paths of elements do not ascend.
+    /// Returns false if the cell paths are not ascending.
     private func encodeParts(
         _ value: RawSpan, _ column: CompiledColumn, _ place: ListPlace?, _ times: WriteTimes, _ row: inout RowWriter
     ) throws -> Bool {
@@ -75,7 +75,7 @@ extension FastBuffers {
         return true
     }
 
-    /// Writes a cell under the path that is in its buffer.
+    /// Writes a cell with the path in `paths`.
     private func encodeElement(_ value: RawSpan, of column: UInt16, _ times: WriteTimes, _ row: inout RowWriter) {
         let path: UnsafeRawBufferPointer = paths.unsafeBytes
         row.live(

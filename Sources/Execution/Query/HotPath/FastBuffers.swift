@@ -4,30 +4,30 @@ import DataModel
 import Primitives
 import Storage
 
-/// The values and keys of the request at hand. A shard keeps one, so that a warm request allocates nothing.
+/// The values and keys of the current request. Each shard reuses one instance, so requests normally allocate nothing.
 ///
-/// Hot: all of it, once per request.
+/// Hot: every method runs once per request.
 final class FastBuffers {
-    /// Where the bound values are: room for the most that a statement can have.
+    /// The locations of the bound values, with capacity for the maximum number in a statement.
     private let values = UnsafeMutablePointer<WireValue>.allocate(capacity: 1 << 16)
     private(set) var body = UnsafeRawBufferPointer(start: nil, count: 0)
     var key = ByteWriter(capacity: 256)
     var clustering = ByteWriter(capacity: 256)
     var mutation = ByteWriter(capacity: 1024)
     var row = ByteWriter(capacity: 1024)
-    /// Of the element of a collection that is being written, and of the one before it.
+    /// The cell paths of the current and the previous collection element.
     var paths = ByteWriter(capacity: 64)
     let batch = RowBatch()
     private var pages: PageWriter?
 
-    /// What one large request needed is not kept.
+    /// Buffers that a large request grew beyond this size are released.
     static var keptByteCount: Int { 256 << 10 }
 
     deinit {
         values.deallocate()
     }
 
-    /// It holds until the next one is asked for.
+    /// Returns the shared page writer. It is valid until the next call.
     func pageWriter(for request: PageRequest) -> PageWriter {
         if let pages {
             pages.restart(request)
@@ -38,7 +38,7 @@ final class FastBuffers {
         return made
     }
 
-    /// Finds the values of a request.
+    /// Locates the bound values of a request.
     func locate(_ request: FastRequest, expecting expected: Int) throws(CQLError) {
         guard request.parameters.valueCount == expected else {
             throw FastBuffers.miscount(expected, request.parameters.valueCount)
@@ -54,7 +54,7 @@ final class FastBuffers {
                 count &+= 1
             }
         }
-        // The request's decoding has walked them all already.
+        // Decoding the request has already checked the bounds of every value.
         require(count == expected && position <= bytes.count, "every bound value lies in the body of its request")
         body = bytes
     }
@@ -64,17 +64,17 @@ final class FastBuffers {
         .invalid(message: "Invalid amount of bind variables: expected \(expected), got \(given)")
     }
 
-    /// Where a bound value is; the index is that of a marker of the statement whose values were located.
+    /// Returns the location of a bound value. `index` must be a marker of the statement last passed through `locate`.
     @inline(__always)
     func value(_ index: Int) -> WireValue { unsafe values[index & 0xFFFF] }
 
-    /// Of a value that has bytes.
+    /// Returns the bytes of a value, which must not be null or unset.
     @inline(__always)
     func bytes(_ value: WireValue) -> UnsafeRawBufferPointer {
         unsafe UnsafeRawBufferPointer(start: body.baseAddress.unsafelyUnwrapped + value.offset, count: value.byteCount)
     }
 
-    /// Hands over the bytes of a value; nil for null and unset.
+    /// Calls `use` with the bytes of a value. Returns nil for null and unset.
     @inline(__always)
     func withBytes<Value>(of source: FastSource, _ use: (RawSpan) throws(CQLError) -> Value) throws(CQLError) -> Value?
     {
@@ -91,7 +91,7 @@ final class FastBuffers {
         if case .marker(let index) = source { value(index).isNull } else { false }
     }
 
-    /// Whether the sets and maps of a bound value are in order; the general way puts others in order.
+    /// Returns whether the sets and maps in a bound value are sorted. If not, the general path sorts them.
     @inline(never)
     func isNormal(_ value: FastValue) throws(CQLError) -> Bool {
         try withBytes(of: value.source) { value.column.form.isNormal($0) } ?? true
@@ -101,7 +101,7 @@ final class FastBuffers {
 
     var token: Token { key.withUnsafeBytes { Token(ofKey: $0.bytes) } }
 
-    /// Puts the partition key and the clustering key into their buffers. False when a value has to be put in order first.
+    /// Encodes the partition key and clustering key into their buffers. Returns false if a value needs sorting first.
     @inline(__always)
     func encodeKeys(of statement: FastStatement) throws(CQLError) -> Bool {
         key.removeAll(keepingAtMost: FastBuffers.keptByteCount)
@@ -145,7 +145,7 @@ final class FastBuffers {
             guard let added = try appendClustering(value) else { return false }
             byteCount += added
         }
-        // A row with a longer key can be looked for, and is not there.
+        // A read may use an overlong key, and simply finds no row.
         if isWritten, !(1...PartitionKey.maximumByteCount).contains(byteCount) {
             try Restrictions.checkKeyLength(byteCount)
             try values[0].column.checkEmptyKey()
@@ -153,7 +153,7 @@ final class FastBuffers {
         return true
     }
 
-    /// Adds a column to the clustering key, and returns the size of its value; nil when that has to be put in order first.
+    /// Appends a column to the clustering key. Returns the size of its value, or nil if the value needs sorting first.
     func appendClustering(_ value: FastValue) throws(CQLError) -> Int? {
         if value.isUnordered, try !isNormal(value) { return nil }
         return try withKey(value) { bytes throws(CQLError) in
@@ -165,7 +165,7 @@ final class FastBuffers {
         }
     }
 
-    /// Hands over the bytes of a key column, which must have a value.
+    /// Calls `use` with the bytes of a key column, which must have a value.
     @inline(__always)
     private func withKey<Value>(_ value: FastValue, _ use: (RawSpan) throws(CQLError) -> Value) throws(CQLError)
         -> Value

@@ -10,7 +10,7 @@ struct FastGuardrails {
     /// A bit for each consistency level that a guardrail lists.
     private var levels: UInt32 = 0
     private var pageSize: Int = .max
-    /// The bytes of all bound values together; negative if every request has to be checked.
+    /// The limit on the total size of the bound values. Negative if every request has to be checked.
     private var valueByteCount: Int = .max
     let partitionLimit: RateLimits.Limit?
 
@@ -50,7 +50,7 @@ struct FastGuardrails {
         }
         if write.columns.contains(where: { CollectionSize.applies(to: $0.type) }) {
             if bound < GuardrailCheck.listPathByteCount { return -1 }
-            // An element has a length of four bytes in a request, and at most this many bytes instead as a cell.
+            // An element's overhead is a 4-byte length in a request, and at most this many bytes as a cell.
             let overhead: Int = CollectionSize.cellOverheadByteCount + GuardrailCheck.listPathByteCount
             let elementCount: Int = min(
                 settings.largestAllowed(.itemsPerCollection), settings.largestAllowed(.collectionSize) / overhead)

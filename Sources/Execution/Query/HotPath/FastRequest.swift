@@ -2,15 +2,15 @@ public import CQL
 public import Coordination
 public import Storage
 
-/// A request as the hot path takes it: numbers, and bytes that its caller keeps.
+/// A request on the hot path: plain numbers, and bytes that the caller owns.
 public struct FastRequest {
     public var parameters: QueryParameters
-    /// Has the values.
+    /// Contains the bound values.
     public var body: UnsafeRawBufferPointer
     public var version: ProtocolVersion
-    /// Whether the client is to be told the columns of the result anew.
+    /// Whether the response must resend the result metadata.
     public var hasOwnMetadata: Bool
-    /// What the observer knows it by.
+    /// Identifies the request to the observer.
     public var tag: UInt64
 
     @inlinable
@@ -26,28 +26,28 @@ public struct FastRequest {
         self.tag = tag
     }
 
-    /// Whether it has only parts that the hot path understands; v3 has its own idea of unset values.
+    /// Whether it uses only features that the hot path supports. Protocol v3 has no unset values.
     @inline(__always) var isUnderstood: Bool {
         parameters.flags.isDisjoint(with: QueryFlags.pagingState.union(.namesForValues).union(.nowInSeconds))
             && version.hasUnsetValues
     }
 }
 
-/// What the hot path made of a request.
+/// The outcome of a request on the hot path.
 public enum FastOutcome {
     /// The body of the response was appended.
     case replied
-    /// The write is applied; a Void result may be sent once the log has reached the position.
+    /// The write is applied. A Void result may be sent once the commit log has reached the position.
     case written(LogPosition)
-    /// Other nodes have been asked, or what was read is not durable yet; the observer hears of the end, or has already.
+    /// The request waits for replicas, or for the data read to become durable. The observer is or has been notified.
     case pending
-    /// Another shard has the partition.
+    /// Another shard owns the partition.
     case elsewhere(Int)
-    /// The store takes the write only when it has waited for its turn: nothing was done.
+    /// The store is applying backpressure, so the write must wait. Nothing was done.
     case noRoom
-    /// Something about the request needs the general way: nothing was done.
+    /// The request needs the general path. Nothing was done.
     case notFast
 }
 
-/// Who waits for requests of the hot path that other nodes take part in, or the log.
+/// Receives the outcome of hot-path requests that wait for other nodes or for the commit log.
 public protocol FastObserver: WriteObserver, RowReadObserver {}

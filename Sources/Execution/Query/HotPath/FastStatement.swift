@@ -4,42 +4,42 @@ import DataModel
 import Primitives
 import Storage
 
-/// A simple statement on one shard, with all that its requests would have to look up. It holds until the schema, the guardrails
-/// or the members change. Confined to the shard's loop.
+/// A simple statement on one shard, with everything that its requests would otherwise look up. It is valid until the
+/// schema, the guardrails or the membership change. Confined to the shard's event loop.
 ///
-/// Hot: a request retains this one object. What shards share it only reads, so that no line of memory goes back and forth
-/// between their processors.
+/// Hot: a request retains only this object. State shared between shards is only read, so that no cache line bounces
+/// between CPUs.
 public final class FastStatement {
     public let prepared: PreparedStatement
     public let isRead: Bool
-    /// Where requests of its table are counted.
+    /// The index of its table in the request statistics.
     public let slot: Int
-    /// Tells it from the other statements of its table (`ShardExecutor.shape`).
+    /// Distinguishes it from the other statements of its table (`ShardExecutor.shape`).
     public let number: Int
     let table: CompiledTable
     let store: TableStore
     let ring: RingPlans
     let partitionKey: [FastValue]
     let clustering: [FastValue]
-    /// Set when the partition key is one marker.
+    /// Set if the partition key is a single bind marker.
     let loneKey: FastCell?
 
-    // Of a write.
+    // For writes.
     let cells: UnsafeMutableBufferPointer<FastCell>
     let writesMarker: Bool
     let isCounter: Bool
     let deleted: FastWrite.Deleted?
-    /// Whether it has neither times of its own nor values that may be out of order.
+    /// Whether it has no USING TIMESTAMP or TTL, and no values that may need sorting.
     let isUsualWrite: Bool
     let listPlaces: TimeUUIDSource
 
-    // Of a read.
+    // For reads.
     let isOneRow: Bool
-    /// A copy, since each answer retains it.
+    /// A per-shard copy, because each response retains it.
     let result: ResultMetadata
-    /// The ids of the columns that have to be read, ascending; nil for all.
+    /// The IDs of the columns to read, ascending, or nil for all.
     let wantedColumns: [UInt16]?
-    /// The same, never nil.
+    /// Like `wantedColumns`, but never nil.
     let comparedColumns: [UInt16]
     let speculation: SpeculativeRetry
     let run: SelectRun?
@@ -48,7 +48,7 @@ public final class FastStatement {
 
     let guardrails: FastGuardrails
 
-    /// Nil when the statement is not simple, or the general way has something to say about its table.
+    /// Returns nil if the statement is not simple, or its table needs the general path.
     init?(_ prepared: PreparedStatement, on executor: ShardExecutor) {
         let (read, write): (FastRead?, FastWrite?) = (prepared.fastRead, prepared.fastWrite)
         let view: ClusterView = executor.coordination.view
@@ -100,13 +100,13 @@ public final class FastStatement {
     }
 }
 
-/// The simple statements that a shard has carried out, by the identities of what was prepared.
+/// The simple statements that a shard has executed, keyed by the identity of the prepared statement.
 struct FastStatements {
-    /// Of the view of the cluster that they were made by.
+    /// The version of the cluster view for which they were built.
     fileprivate var version: UInt64 = 0
     fileprivate var all: [ObjectIdentifier: FastStatement] = [:]
     fileprivate var byteCount = 0
-    /// Those that were used last, by bits of their identities.
+    /// The most recently used statements, indexed by a hash of their identity.
     fileprivate var recent: [FastStatement?] = Array(repeating: nil, count: 64)
 
     mutating func forget() { self = FastStatements() }
@@ -118,13 +118,13 @@ struct FastStatements {
 }
 
 extension ShardExecutor {
-    /// The prepared statement with an identifier, if there is one and it is simple. Hot: once per EXECUTE.
+    /// Returns the prepared statement with this ID, if it exists and is simple. Hot: runs once per EXECUTE.
     public func fastStatement(_ id: StatementID) -> FastStatement? {
         guard let identity = statements.identity(of: id) else { return nil }
         return recentStatement(identity) ?? statements.find(id).flatMap(findStatement)
     }
 
-    /// A statement as the hot path of this shard has it; nil when it is not simple.
+    /// Returns this shard's hot-path version of a statement, or nil if it is not simple.
     public func fastStatement(_ prepared: PreparedStatement) -> FastStatement? {
         recentStatement(ObjectIdentifier(prepared)) ?? findStatement(prepared)
     }
@@ -141,7 +141,7 @@ extension ShardExecutor {
     @inline(never)
     private func findStatement(_ prepared: PreparedStatement) -> FastStatement? {
         guard prepared.fastRead != nil || prepared.fastWrite != nil else { return nil }
-        // They keep statements alive that the cache has let go.
+        // Fast statements retain prepared statements that the cache has evicted.
         let isCrowded: Bool = fastStatements.byteCount > 2 * statements.byteLimit
         if isCrowded || fastStatements.version != coordination.view.version { fastStatements.forget() }
         fastStatements.version = coordination.view.version
@@ -155,9 +155,9 @@ extension ShardExecutor {
     }
 }
 
-/// A request that waits carries two small numbers instead of its statement, and a slow one is told by them.
+/// A pending request carries two small numbers instead of its statement. They identify it if it turns out to be slow.
 extension ShardExecutor {
-    /// The statements of a table that are told apart; further ones all have this number.
+    /// The number of distinct statements tracked per table. All further statements share this number.
     private static let shapeLimit = 31
 
     fileprivate func number(of statement: PreparedStatement, slot: Int) -> Int {
@@ -167,6 +167,6 @@ extension ShardExecutor {
         return known.count
     }
 
-    /// A statement without its values; nil for one of too many.
+    /// Returns a statement's text without its values, or nil if it was beyond the limit.
     package func shape(slot: Int, number: Int) -> String? { shapes[slot]?.dropFirst(number).first }
 }

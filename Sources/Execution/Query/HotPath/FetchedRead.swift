@@ -6,16 +6,16 @@ import Environment
 import Primitives
 import Storage
 
-/// A simple read by a node that is no replica: makes the reply of what a replica has sent, once enough have agreed with it.
-/// Whatever else happens but a time-out is left to the general way, which reads it again.
+/// A simple read on a coordinator that is not a replica. It builds the response from one replica's data once enough
+/// digests match. Any other outcome except a timeout falls back to the general path, which repeats the read.
 ///
-/// Hot: one for each such read. Confined to its loop.
+/// Hot: allocated once per such read. Confined to its event loop.
 private final class FetchedRead: RowReadObserver {
     private let executor: ShardExecutor
     private let statement: FastStatement
-    /// Without its body.
+    /// The request without its body.
     private var request: FastRequest
-    /// The most rows of a slice; nil for one row.
+    /// The row limit of a slice, or nil for a single-row read.
     private let limit: Int?
     private let observer: any FastObserver
     let nowMicroseconds: Int64
@@ -60,10 +60,10 @@ private final class FetchedRead: RowReadObserver {
 }
 
 extension ShardExecutor {
-    /// The most of a page that is fetched without a task. Beside larger ones the general way costs little.
+    /// The largest page that is fetched without a task. For larger pages the general path's overhead is negligible.
     private static var fetchedLimit: (rowCount: Int, byteCount: Int) { (internalLimit(5_000, small: 4), 256 << 10) }
 
-    /// Asks the replicas for the row whose keys are in the buffers.
+    /// Requests the row whose keys are in the buffers from the replicas.
     @inline(never)
     func fetchRow(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token,
@@ -81,7 +81,7 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// Asks the replicas for the first page of a slice.
+    /// Requests the first page of a slice from the replicas.
     @inline(never)
     func fetchPage(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ command: ReadCommand, limit: Int,
@@ -95,14 +95,14 @@ extension ShardExecutor {
             table: question.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
             byteLimit: ShardExecutor.fetchedLimit.byteCount, tombstoneLimit: statement.run?.tombstones.left(after: 0))
-        // Replicas may find what decides some columns in different files, and would have different digests.
+        // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
         coordination.rowReads.fetch(pending, question, plan, asked, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
 
-    /// Nil when too few replicas are up, or too many reads under way.
+    /// Returns nil if too few replicas are up, or too many reads are in flight.
     private func beginFetch(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token
     ) -> (RowRead, RowReads.Question, alive: UInt64)? {

@@ -1,12 +1,12 @@
-/// Whether the hot path should try the next page of a statement. A page that turns out too large for it, or not in memory, is
-/// read again by the general way; a statement that has only such pages should not pay twice each time.
+/// Decides whether the hot path should try a statement's next page. A page that is too large or not in memory is read
+/// again on the general path, and a statement that has only such pages should not pay twice each time.
 ///
-/// A pure value. From the third miss in a row on, requests are left out between tries: 1, 3, 7, up to 31.
+/// A pure value. From the third consecutive miss, it skips 1, 3, 7 and up to 31 requests between attempts.
 struct PageForecast {
     private var missCount = 0
     private var leftOutCount = 0
 
-    /// Asked once for each request.
+    /// Call once per request.
     mutating func isWorthTrying() -> Bool {
         if leftOutCount == 0 { return true }
         leftOutCount -= 1

@@ -3,12 +3,12 @@ import DataModel
 import Primitives
 import Storage
 
-/// A request for a row waits twice for memory, for a quarter of its time. Where many have come together, the processor is asked
-/// for what several of them need at once.
+/// Prefetching. A row request stalls twice on memory, for a quarter of its time. When many requests arrive together,
+/// the CPU prefetches the memory for several of them at once.
 ///
-/// Hot: once for every so many requests.
+/// Hot: runs once per group of requests.
 extension ShardExecutor {
-    /// Looks at the next requests, as long as they are of one table. Where that is of no use it passes over all of them.
+    /// Prefetches for the next requests while they use the same table. Skips all of them if prefetching would not help.
     public func expect(_ ahead: inout RequestsAhead) {
         var tokens = InlineArray<16, Token>(repeating: .minimum)
         guard var execution = ahead.next() else { return }

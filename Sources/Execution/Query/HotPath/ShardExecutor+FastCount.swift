@@ -6,14 +6,14 @@ import Environment
 import Primitives
 import Storage
 
-/// Updates of the counters of one row. Only their encoding differs from the general path.
+/// Counter updates of one row. Only their encoding differs from the general path.
 extension ShardExecutor {
     /// Starts the update whose deltas are in the mutation buffer.
     @inline(never)
     func countFast(
         _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
     ) throws -> FastOutcome {
-        // The general path keeps the updates of a feed apart from truncations.
+        // The general path keeps updates of a table with a change feed from overlapping a truncation.
         if statement.store.capturesChanges { return .notFast }
         let work: PartitionWork = PartitionWork(
             table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
@@ -29,7 +29,7 @@ extension ShardExecutor {
     }
 }
 
-/// Who waits for a counter update. Confined to its loop; `Sendable` is unchecked for that reason.
+/// The observer of a pending counter update. `Sendable` is unchecked because it is confined to its event loop.
 private final class PendingCount: @unchecked Sendable {
     private let observer: any FastObserver
     private let tag: UInt64
@@ -47,7 +47,7 @@ private final class PendingCount: @unchecked Sendable {
 }
 
 extension FastBuffers {
-    /// Writes what a counter changes by, unless that is unset. False for an invalid amount, which the general path reports.
+    /// Encodes a counter delta unless it is unset. Returns false for an invalid delta, which the general path reports.
     func encodeDelta(_ cell: FastCell, _ source: FastSource, _ times: WriteTimes, _ row: inout RowWriter)
         throws(CQLError) -> Bool
     {

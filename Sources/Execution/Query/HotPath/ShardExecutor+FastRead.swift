@@ -6,13 +6,13 @@ import Environment
 public import Primitives
 import Storage
 
-/// Reads of one row, straight from memory into the response.
+/// Single-row reads, copied directly from memory into the response.
 ///
 /// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
 extension ShardExecutor {
-    /// Carries out a read when it is simple enough.
+    /// Executes a read if it is simple enough.
     ///
-    /// - Parameter observer: told of the end when the outcome is `.pending`, after this has returned.
+    /// - Parameter observer: notified of completion if the outcome is `.pending`, always after this call returns.
     public func readFast(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver, into output: inout ByteWriter
     ) throws -> FastOutcome {
@@ -46,8 +46,8 @@ extension ShardExecutor {
             scratch: &buffers.row)
     }
 
-    /// Keeps the reply with what this node has read back until that is durable: shown and then lost with the power it
-    /// would be a row that was there and was not.
+    /// Holds back the response until the data that was read is durable. Otherwise a client could see a row that a power
+    /// failure then loses.
     @inline(never)
     func replyWhenDurable(
         _ position: LogPosition, _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver,
@@ -65,7 +65,7 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// Reads this node's version of the row and asks others whether they have the same.
+    /// Reads the local version of the row and compares it with the digests of other replicas.
     @inline(never)
     private func readWithOthers(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token,
@@ -106,7 +106,7 @@ extension ShardExecutor {
 
     /// Appends the body of the response.
     ///
-    /// - Parameter now: seconds since 1970; nil to look at the clock if the row needs it.
+    /// - Parameter now: seconds since 1970, or nil to read the clock only if the row needs it.
     @inline(never)
     func respond(
         _ answer: RowAnswer, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
@@ -123,7 +123,7 @@ extension ShardExecutor {
         output.endRows(count, rowCount: isLive ? 1 : 0)
     }
 
-    /// Appends a row that is not uniform; false when it is not alive.
+    /// Appends a row that is not uniform. Returns false if it is not live.
     @inline(never)
     private func writeMixed(
         _ row: UnsafeRawBufferPointer, _ statement: FastStatement, now: Int64, _ output: inout ByteWriter

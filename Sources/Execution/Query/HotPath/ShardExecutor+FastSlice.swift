@@ -6,21 +6,21 @@ import Environment
 import Primitives
 public import Storage
 
-/// The first page of rows of one partition, without a task: where this node's copy is in memory, and is enough or is to be held
-/// against the digests of others; or where it has none (`FetchedRead`).
+/// Reads the first page of one partition without a task. Either the local data is in memory, and is sufficient or is
+/// compared with other replicas' digests, or this node is not a replica (`FetchedRead`).
 ///
-/// It never fails. Whatever is wrong, takes long or deserves a warning is left to the general way, which reads it again.
+/// It never fails. Errors, long reads and warnings fall back to the general path, which repeats the read.
 extension ShardExecutor {
-    /// Turns of a `SelectRun` that are made at once: 5,000 small rows, or 1,000 that have to be merged. A quarter of it where
-    /// they are hashed too, in so many steps at most.
+    /// The number of `SelectRun.drive` calls without yielding: enough for 5,000 small rows, or 1,000 that need merging.
+    /// A read that also computes a digest gets a quarter of that, and at most `digestStepLimit` steps for the digest.
     private static let sliceTurnLimit = (alone: 8, compared: 2)
     private static var digestStepLimit: Int { internalLimit(2_048, small: 8) }
 
-    /// Requests that have come together begin to run.
+    /// Called when a group of requests that arrived together starts to run.
     @inlinable
     package func beginTurn() { turnStepCount = 0 }
 
-    /// Whether their slices have taken about a millisecond, so that the rest of them is for later.
+    /// Whether the group's slice reads have taken about a millisecond, so that its remaining requests must wait.
     @inlinable
     package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsInAMillisecond }
 
@@ -82,7 +82,7 @@ extension ShardExecutor {
         return outcome
     }
 
-    /// Writes the reply with what a replica has sent; false when that does not reach as far as the client's page does.
+    /// Writes the response from a replica's page. Returns false if that page does not cover the client's page.
     func respond(
         _ page: ReadPage, _ statement: FastStatement, _ request: FastRequest, limit: Int, nowMicroseconds: Int64,
         into output: inout ByteWriter
@@ -104,7 +104,7 @@ extension ShardExecutor {
         return true
     }
 
-    /// All statements share the memory for rows.
+    /// All statements share one row buffer.
     private func lendRows(to run: SelectRun) { swap(&run.rows, &buffers.row) }
 
     private func takeRows(from run: SelectRun) {
@@ -113,7 +113,7 @@ extension ShardExecutor {
         run.forgetRows()
     }
 
-    /// Fills the page and says whether another may follow; nil when it cannot be done here.
+    /// Fills the page. Returns whether another page may follow, or nil if the read needs the general path.
     private func drive(_ run: SelectRun, _ cursor: ReadCursor, turnLimit: Int) -> Bool? {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
         for _ in 0..<turnLimit {
@@ -130,7 +130,7 @@ extension ShardExecutor {
         return nil
     }
 
-    /// Keeps the reply back until other replicas have said that they have the same, as far as the run has come.
+    /// Holds back the response until other replicas' digests match for the rows that the run has read.
     @inline(never)
     private func compare(
         _ run: SelectRun, of statement: FastStatement, _ command: ReadCommand, _ position: LogPosition,
@@ -144,7 +144,7 @@ extension ShardExecutor {
             graceStart: run.now - Int64(statement.table.definition.options.gcGraceSeconds),
             rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
             tombstoneLimit: run.tombstones.left(after: 0))
-        // Replicas may find what decides some columns in different files, and would have different digests.
+        // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
         let (writer, cursor) = (buffers.pageWriter(for: asked), statement.store.unmeteredCursor(asked.command))
@@ -152,7 +152,7 @@ extension ShardExecutor {
         turnStepCount &+= writer.stepCount
         guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
         let page: ReadPage = writer.page()
-        // The digest has to reach as far as the rows do. It does not where they are large, or where some are not shown.
+        // The digest must cover the returned rows. It does not if they are large, or if some rows are hidden.
         if let covered = page.covered {
             guard hasStopped, covered.clustering?.elementsEqual(run.lastMark.unsafeBytes) == true else {
                 return .notFast
@@ -170,7 +170,7 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// The rows that are asked for, behind the clustering columns that are in their buffer.
+    /// Returns the requested slice, under the clustering prefix that is in the buffer.
     private func slice(of read: FastRead, _ table: CompiledTable) -> ClusteringSlice? {
         if read.clustering.count == table.clustering.count { return .row(buffers.clustering.array()) }
         if read.clustering.isEmpty, read.start == nil, read.end == nil { return .everything }

@@ -6,13 +6,13 @@ import Environment
 import Primitives
 import Storage
 
-/// Writes of one row, straight from the bytes of the request to the memtable.
+/// Single-row writes, encoded directly from the request's bytes into the memtable.
 ///
 /// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
 extension ShardExecutor {
-    /// Carries out a write when it is simple enough.
+    /// Executes a write if it is simple enough.
     ///
-    /// - Parameter observer: told of the end when the outcome is `.pending`, perhaps before this returns.
+    /// - Parameter observer: notified of completion if the outcome is `.pending`, possibly before this call returns.
     public func writeFast(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver
     ) throws -> FastOutcome {
@@ -35,7 +35,7 @@ extension ShardExecutor {
             return try writeWithOthers(statement, plan, level, observer, request.tag)
         }
         do throws(ReplicaError) {
-            // Planned and applied in one turn of the loop, so the ticket needs no epochs.
+            // Planned and applied in one iteration of the event loop, so the ticket needs no epochs.
             var ticket: WriteTicket = WriteTicket(.client)
             ticket.isSoleReplica = true
             return .written(try replica.write(buffers.mutation.span, to: statement.store, ticket))
@@ -46,7 +46,7 @@ extension ShardExecutor {
         }
     }
 
-    /// Puts the mutation of a statement of a batch into its buffer, whichever shard it is for; nil when it needs the general way.
+    /// Encodes a batch statement's mutation into the buffer, for any shard. Returns nil if it needs the general path.
     func encodeWrite(_ statement: FastStatement, _ request: FastRequest, timestamp: Int64) throws -> Token? {
         let buffers: FastBuffers = self.buffers
         try buffers.locate(request, expecting: statement.prepared.markerNames.count)
@@ -76,7 +76,7 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// Nil when the write needs the general way.
+    /// Returns nil if the write needs the general path.
     ///
     /// - Parameter given: the timestamp of the request.
     @inline(never)
@@ -90,14 +90,14 @@ extension ShardExecutor {
         } else if timestampLimit.isExceeded(by: timestamp, now: now) {
             return nil
         }
-        // The clock knows it now, if it was put back.
+        // By now the clock has detected whether it was set back.
         if given == QueryParameters.noTimestamp ? dataClock.needsCare : dataClock.isOutvoted { return nil }
         return WriteTimes(timestamp: timestamp, timeToLive: timeToLive, nowSeconds: now / 1_000_000)
     }
 }
 
 extension FastBuffers {
-    /// Reads the times that a statement has of its own. False when one of its values has to be put in order first.
+    /// Reads the statement's USING TIMESTAMP and TTL. Returns false if one of its values needs sorting first.
     @inline(never)
     fileprivate func readUnusualParts(
         _ statement: FastStatement, _ timestamp: inout Int64, _ timeToLive: inout UInt32
@@ -119,7 +119,7 @@ extension FastBuffers {
         return true
     }
 
-    /// Writes the mutation into its buffer; false when it sets nothing, or a collection needs the general way.
+    /// Encodes the mutation into its buffer. Returns false if it sets nothing, or a collection needs the general path.
     @inline(never)
     fileprivate func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
         -> Bool
@@ -164,11 +164,11 @@ extension FastBuffers {
         writer.finish(&mutation)
     }
 
-    /// Writes cells as long as their values are bound, short and plainly right; returns the place of the first that is not.
+    /// Encodes cells while their values are bound, short and trivially valid. Returns the index where it stops.
     @inline(never)
     private func encodePlainCells(_ cells: UnsafeMutableBufferPointer<FastCell>, from first: Int) -> Int {
         guard let start = body.baseAddress, let base = cells.baseAddress else { return first }
-        // Each value is in the request once, with four bytes before it.
+        // Each value occurs once in the request, preceded by four bytes.
         var room: ReservedRoom = mutation.room(for: body.count &+ cells.count)
         var cell: UnsafeMutablePointer<FastCell> = unsafe base + first
         while unsafe cell < base + cells.count, unsafe cell.pointee.source >= 0 {

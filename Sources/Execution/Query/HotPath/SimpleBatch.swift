@@ -5,14 +5,14 @@ import DataModel
 import Primitives
 import Storage
 
-/// A BATCH of prepared statements that are all simple writes, as one mutation for each partition. Its rows are encoded as those
-/// of the hot path are; from there on it goes the way of all batches.
+/// A BATCH of prepared simple writes, as one mutation per partition. Its rows are encoded by the hot path, and it then
+/// executes like any other batch.
 ///
-/// Hot: once per statement. It allocates for partitions, and not for rows.
+/// Hot: runs once per statement. It allocates per partition, not per row.
 package struct SimpleBatch: Sendable {
     package fileprivate(set) var statements: [PreparedStatement] = []
     fileprivate(set) var works: [PartitionWork] = []
-    /// The places of the works, by bits of their tables and tokens. Most batches have only the first, which is left out.
+    /// Indexes into `works`, by a hash of table and token. The first partition, usually the only one, is omitted.
     private var places: [UInt64: Int] = [:]
     private var firstName: UInt64?
     private let statementCount: Int
@@ -24,7 +24,7 @@ package struct SimpleBatch: Sendable {
         statements.reserveCapacity(statementCount)
     }
 
-    /// Takes the mutation of one statement; false when it cannot be joined with what its partition has already.
+    /// Adds one statement's mutation. Returns false if it cannot be merged with its partition's existing mutation.
     fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
@@ -45,8 +45,8 @@ package struct SimpleBatch: Sendable {
 }
 
 extension [UInt8] {
-    /// Adds the one row of a mutation to this one; false unless both are of the same partition, and neither deletes it.
-    /// The layout is that of `MutationWriter`, and neither has ranges.
+    /// Appends the single row of another mutation. Returns false unless both are for the same partition and neither
+    /// deletes it. Both must have the layout of `MutationWriter`, without range tombstones.
     fileprivate mutating func joinRow(_ other: UnsafeRawBufferPointer, keyByteCount: Int) -> Bool {
         let rowCountOffset: Int = 27 + keyByteCount
         let head = UnsafeRawBufferPointer(rebasing: other[..<rowCountOffset])
@@ -66,7 +66,7 @@ extension [UInt8] {
 }
 
 extension ShardExecutor {
-    /// Nil when a statement is not simple, or anything is wrong: the general way says what.
+    /// Returns nil if a statement is not simple, or on any error, which the general path then reports.
     package func simpleBatch(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {

@@ -3,37 +3,37 @@ import Cluster
 import DataModel
 import Primitives
 
-/// Simple statements that clients send as text again and again, prepared without their constants.
+/// Automatically prepares simple statements that clients send repeatedly as text, with their constants as markers.
 ///
 ///     text ─▶ outline ─▶ known, and simple? ─▶ constants as bound values ─▶ hot path
 ///
-/// It never refuses a statement: what it cannot make the same of as the parser would is left to the general way. Confined to
-/// its shard's loop.
+/// It never rejects a statement. Anything that it might interpret differently from the parser takes the general path.
+/// Confined to its shard's event loop.
 final class TextStatements {
     private struct Entry {
         let outline: [UInt8]
         let keyspace: String?
-        /// An outline is prepared when it comes for the second time.
+        /// An outline is prepared when it is seen for the second time.
         var isPrepared = false
-        /// Nil for one that is not simple.
+        /// Nil if the statement is not simple.
         var statement: PreparedStatement?
     }
 
     static let countLimit = 1_024
-    /// The largest request that is looked at.
+    /// The size of the largest request that is examined.
     static let byteLimit = 128 << 10
 
     private var outline = StatementOutline()
-    /// By the hash of outline and keyspace.
+    /// Keyed by the hash of outline and keyspace.
     private var entries: [UInt64: Entry] = [:]
-    /// The last request, and behind it its values.
+    /// The last request, followed by its values.
     private var body = ByteWriter(capacity: 1_024)
 
     func forget() { entries = [:] }
 
-    /// The statement of a text; nil while it is not known to be a simple one.
+    /// Returns the prepared statement for a text, or nil until it is known to be simple.
     ///
-    /// - Parameter catalog: shards share it, so it is retained only where it is needed.
+    /// - Parameter catalog: shared between shards, so it is retained only when needed.
     fileprivate func statement(_ text: UnsafeRawBufferPointer, keyspace: String?, _ catalog: @autoclosure () -> Catalog)
         -> PreparedStatement?
     {
@@ -61,7 +61,7 @@ final class TextStatements {
         return entry.statement
     }
 
-    /// Gives a request the values for the gaps of the last outline; false when one of them does not suit its marker.
+    /// Binds the values for the gaps in the last outline. Returns false if one of them does not fit its marker's type.
     fileprivate func bind(_ request: inout FastRequest, _ text: UnsafeRawBufferPointer, _ statement: PreparedStatement)
         -> Bool
     {
@@ -95,8 +95,8 @@ final class TextStatements {
 }
 
 extension ShardExecutor {
-    /// Makes a QUERY a request of the hot path, if its statement is simple and has been seen before. Its body is then valid until
-    /// the next call, and still begins with what the client has sent.
+    /// Converts a QUERY to a hot-path request if its statement is simple and has been seen before. The request's new
+    /// body is valid until the next call, and still starts with the bytes that the client sent.
     public func fastStatement(text: UnsafeRawBufferPointer, keyspace: String?, _ request: inout FastRequest)
         -> FastStatement?
     {
@@ -105,7 +105,7 @@ extension ShardExecutor {
             texts.bind(&request, text, prepared)
         else { return nil }
         guard !statement.isRead, request.parameters.timestamp == QueryParameters.noTimestamp else { return statement }
-        // Statements of a script get their times in its order, whichever shards they go to.
+        // Assign the timestamp here, so that a script's statements keep their order across shards.
         request.parameters.timestamp = nextTimestamp()
         return dataClock.needsCare ? nil : statement
     }

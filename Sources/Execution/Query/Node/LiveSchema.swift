@@ -6,19 +6,19 @@ import Environment
 import Primitives
 import Storage
 
-/// Brings this node to each schema that the cluster agrees on: storage, the catalogs of all shards, clients.
+/// Applies each committed schema to this node: storage, the catalogs of all shards, and client events.
 ///
 ///     new metadata ─▶ SchemaDifference ─▶ storage: new and altered tables ─▶ catalogs ─▶ storage: dropped ones ─▶ events
 ///
-/// Called for one value of the metadata after another, in order.
+/// It is called with one metadata version at a time, in order.
 package actor LiveSchema {
     private var catalog: Catalog
     private let localDatacenter: String
     private let group: ShardGroup
     private let tellClients: @Sendable (SchemaChange) -> Void
-    /// Tables that storage was told to make for a schema that no statement sees yet.
+    /// Tables that storage was asked to create for a schema that is not published yet.
     private var unpublished: [UUID] = []
-    /// Tables that no statement sees any more and that storage may still have, in the order in which they went.
+    /// Dropped tables that storage may still have, in the order in which they were dropped.
     private var gone: [UUID] = []
 
     package init(
@@ -31,22 +31,22 @@ package actor LiveSchema {
         self.tellClients = tellClients
     }
 
-    /// The schema that statements see when the cluster has agreed on `shared`: with the keyspaces of this node alone.
+    /// Returns the schema that statements see: the cluster's `shared` schema plus this node's local keyspaces.
     package static func whole(_ shared: Schema) -> Schema {
-        // All nodes that have the same shared schema show the same version, whatever their own keyspaces are.
+        // Nodes with the same shared schema report the same version, regardless of their local keyspaces.
         SystemTables.merged(in: shared)
     }
 
-    /// Returns when every shard plans against the schema, and storage has tried to remove the tables that are gone.
+    /// Applies a schema. Returns when every shard uses it and storage has tried to remove the dropped tables.
     ///
-    /// - Throws: what storage could not do. Nothing is published then, and the next call tries it again.
+    /// - Throws: a storage error. Nothing is published in that case, and the next call retries.
     package func follow(_ shared: Schema) async throws {
         let schema: Schema = LiveSchema.whole(shared)
         let difference = SchemaDifference(from: catalog.schema, to: schema)
         if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
             if gone.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
-                // The id of a dropped table. Storage can tell their rows apart only by an incarnation.
+                // This reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
                 if table.incarnation == 0 { try await group.engine.dropTable(id: table.id) }
                 gone.removeAll { $0 == table.id }
             }
@@ -59,7 +59,7 @@ package actor LiveSchema {
         let next = Catalog(schema, localDatacenter: localDatacenter, after: catalog)
         try await group.publish(next)
         catalog = next
-        // What an earlier call made and could not publish was made again by this one, or is no longer wanted.
+        // Tables that an earlier call created but could not publish have now been recreated or are obsolete.
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
         gone += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
         unpublished = []
@@ -67,9 +67,9 @@ package actor LiveSchema {
         for event in difference.events { tellClients(event) }
     }
 
-    /// Has storage remove the tables that are gone; returns why some are still there, nil when none is.
+    /// Removes dropped tables from storage. Returns the first error, or nil if all were removed.
     ///
-    /// Statements do not see them either way, so nobody has to wait for a full disk.
+    /// Statements do not see them either way, so a full disk does not block the caller.
     @discardableResult
     package func removeGoneTables() async -> (any Error)? {
         var failure: (any Error)?
@@ -83,10 +83,10 @@ package actor LiveSchema {
         return failure
     }
 
-    /// Whether storage still has tables that are gone.
+    /// Whether storage still has dropped tables.
     package var hasGoneTables: Bool { !gone.isEmpty }
 
-    /// Tables of keyspaces whose `durable_writes` has changed.
+    /// Updates the tables of keyspaces whose `durable_writes` has changed.
     private func followDurability(_ schema: Schema) async throws {
         for keyspace in schema.sortedKeyspaces {
             guard let before = catalog.schema.keyspaces[keyspace.name], before.durableWrites != keyspace.durableWrites

@@ -5,36 +5,36 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// What statements need to know of the node they run on, beside the data.
+/// The node state, other than data, that statements need.
 ///
-/// `Sendable` is unchecked because everything that changes is set at start, before the first client comes.
+/// `Sendable` is unchecked because its mutable properties are set at startup, before the first client connects.
 public final class NodeContext: @unchecked Sendable {
     package let local: LocalNodeDescription
     package let settings: [String: String]
     package let time: any TimeSource
     package let limits: QueryLimits
     package let guardrails: NodeGuardrails
-    /// Asked for this node as it is now and for the others when somebody reads them. Set once, at start.
+    /// Returns the current description of this node and its peers. Set once, at startup.
     package var present: @Sendable (Schema) -> (LocalNodeDescription, [PeerDescription])
-    /// Asked for the connections of clients when somebody reads them. Set once, at start.
+    /// Returns the current client connections. Set once, at startup.
     package var clients: @Sendable () -> [ClientDescription] = { [] }
-    /// Asked for the rows of a table of `system_views` that shows how the node is now. Set once, at start.
+    /// Returns the current rows of a table in `system_views`. Set once, at startup.
     package var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] = { _ in [] }
-    /// Asked for the settings as they are now; nil for those of the start. Set once, at start.
+    /// Returns the current settings, or nil to use those from startup. Set once, at startup.
     package var liveSettings: @Sendable () -> [String: String]? = { nil }
-    /// Asked for who may do what when somebody reads it. Set once, at start.
+    /// Returns the current roles and permissions. Set once, at startup.
     package var access: @Sendable () -> AccessRules = { AccessRules() }
-    /// Has changes of roles decided; nil where nobody logs in. Set once, at start.
+    /// Commits role changes. Nil if authentication is disabled. Set once, at startup.
     package var roleChanges: RoleChanges?
-    /// Executes a backup statement whose permissions have been checked. Set once, at start.
+    /// Executes a backup statement whose permissions have been checked. Set once, at startup.
     package var runBackup: @Sendable (BackupPlan, RequestContext) async throws -> QueryResult = { _, _ in
         throw CQLError.invalid(message: "Backups are not available until the node has started.")
     }
-    /// Told of reads that pass too many tombstones. Set once, at start.
+    /// Called for reads that scan too many tombstones. Set once, at startup.
     package var noteTombstones: @Sendable (TombstoneReport) -> Void = { _ in }
-    /// Takes traces to a collector; nil where there is none. Set once, at start.
+    /// Sends traces to a collector, if one is configured. Set once, at startup.
     package var exportTrace: (@Sendable (TraceStory) -> Void)?
-    /// Set once, at start.
+    /// Set once, at startup.
     package private(set) var schemaChanges: SchemaChanges
 
     package init(
@@ -52,7 +52,7 @@ public final class NodeContext: @unchecked Sendable {
 
     package var hostID: UUID { local.hostID }
 
-    /// Answers a DESCRIBE: one page of it, which holds only as long as the schema stays as it is.
+    /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.
     package func describe(
         _ statement: DescribeStatement, _ schema: Schema, _ context: RequestContext, _ topology: Topology
     ) throws(CQLError) -> QueryResult {
@@ -91,8 +91,8 @@ public final class NodeContext: @unchecked Sendable {
             rangeOwnership: ownership)
     }
 
-    /// The rows of a table that is made up on reading, in the form that stored tables are read from: at least those
-    /// that `commands` ask for.
+    /// Computes the rows of a virtual table into a memtable, so that they can be read like stored rows. It contains at
+    /// least the rows that `commands` request.
     package func computedRows(
         _ table: CompiledTable, _ schema: Schema, _ commands: [ReadCommand], sizeEstimates: [SizeEstimate],
         live: [LiveViews.Row]
@@ -114,7 +114,7 @@ public final class NodeContext: @unchecked Sendable {
     }
 }
 
-/// Turns a row of plain values into the mutation that would have written it.
+/// Encodes a row of plain values as a mutation.
 enum ComputedRow {
     static func write(_ values: [[UInt8]?], of table: CompiledTable, to writer: inout ByteWriter) throws(CQLError) {
         let keys: [[UInt8]] = values.prefix(table.partitionKey.count).map { $0 ?? [] }

@@ -6,12 +6,11 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// Has changes of the schema decided by the cluster.
+/// Commits schema changes through the metadata log.
 ///
 ///     statement ─▶ SchemaTransition of the newest metadata ─▶ metadata log ─▶ every node's LiveSchema
 ///
-/// When the client hears of success, every shard of this node plans against the new schema, and so do the other nodes
-/// that can be reached.
+/// When the client receives success, every shard of this node uses the new schema, and so do all reachable peers.
 package final class SchemaChanges: Sendable {
     private let log: MetadataLog
     private let applied: AppliedEpoch?
@@ -29,14 +28,14 @@ package final class SchemaChanges: Sendable {
     private static let placementPause: Duration = .milliseconds(20)
 
     /// - Parameters:
-    ///   - timeout: how long a change may take (`request_timeout`). It is tried for a shorter time, so that the client is
-    ///     still there to hear whether anything was changed when no majority agrees.
-    ///   - defaultCompaction: how new tables are compacted that do not say it.
-    ///   - dataCenterAlias: a second name of the cluster's only datacenter; empty for none.
-    ///   - applied: by which value this node acts; nil when it acts by each value that the log tells it of.
+    ///   - timeout: `request_timeout`. The change is abandoned earlier, so that if there is no quorum the client is
+    ///     still waiting and learns whether anything changed.
+    ///   - defaultCompaction: the compaction strategy for new tables that specify none.
+    ///   - dataCenterAlias: an alias for the cluster's only datacenter, or empty for none.
+    ///   - applied: the epoch that this node has applied, or nil if it applies each epoch as the log delivers it.
     ///   - areFunctionsEnabled: `user_defined_functions_enabled`.
-    ///   - recreationStamp: `TruncationCoordinator.recreationStamp`; nil for the wall clock.
-    ///   - liveness: which nodes a drop or a new change feed waits for; nil for none.
+    ///   - recreationStamp: `TruncationCoordinator.recreationStamp`, or nil for the wall clock.
+    ///   - liveness: which nodes a drop or a new change feed waits for, or nil for none.
     package init(
         log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
         defaultCompaction: DefaultCompaction? = nil,
@@ -56,7 +55,7 @@ package final class SchemaChanges: Sendable {
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
     }
 
-    /// - Parameter creator: who gives the statement, and is given all rights to what it makes; nil for nobody.
+    /// - Parameter creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
     package func apply(
         _ statement: Statement, keyspace: String?, by creator: Actor? = nil,
         guardrails: SchemaGuardrails = SchemaGuardrails()
@@ -87,7 +86,7 @@ package final class SchemaChanges: Sendable {
         }
         let decided: ClusterMetadata
         do {
-            // What need not be changed is so in the newest schema, not only in the one that this node knows.
+            // A no-op must be confirmed against the newest schema, not just this node's.
             decided = try await log.change(timeout: timeout, provesNoChange: true, provesRefusal: true, change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
@@ -151,8 +150,8 @@ package final class SchemaChanges: Sendable {
         return try guardrails.applying(statement, to: schema, context: stamped)
     }
 
-    /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, and a
-    /// name may refer to another index or table in it.
+    /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, so a
+    /// name may refer to a different index or table.
     private static func authorize(
         _ statement: Statement, _ keyspace: String?, by actor: Actor, _ rules: AccessRules, _ schema: Schema
     ) throws(CQLError) {
@@ -169,7 +168,7 @@ package final class SchemaChanges: Sendable {
             }
     }
 
-    /// Waits a little for a keyspace's replication to take effect, which is quick unless it has much data.
+    /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
     private func isPlaced(_ keyspace: String) async throws -> Bool {
         for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPause) {
             guard let present = log.current else { break }
@@ -179,7 +178,7 @@ package final class SchemaChanges: Sendable {
         return log.current?.isChangingReplication(of: keyspace) != true
     }
 
-    /// Gives whoever has made something all rights to it, and takes away the rights to what is gone.
+    /// Grants the creator all permissions on a new object, and removes the permissions on a dropped one.
     private static func followAccess(
         _ transition: SchemaTransition, by creator: Actor?, _ metadata: inout ClusterMetadata
     ) {
@@ -206,7 +205,7 @@ package final class SchemaChanges: Sendable {
         }
     }
 
-    /// Refuses to move data by two rules at once, of a keyspace and of the ring, where the former cannot wait its turn.
+    /// Rejects a replication change during a ring change, if the cluster's format does not support queuing it.
     private static func checkRing(_ before: ClusterMetadata, _ after: Schema) throws(CQLError) {
         if before.changes.isEmpty || before.formats >= .replicationChanges { return }
         for keyspace in before.schema.sortedKeyspaces {
@@ -220,7 +219,7 @@ package final class SchemaChanges: Sendable {
         }
     }
 
-    /// How many nodes each data centre has.
+    /// Returns the number of nodes in each datacenter.
     private static func datacenters(of metadata: ClusterMetadata) -> [String: Int] {
         var counts: [String: Int] = [:]
         for member in metadata.members where member.state != .left { counts[member.datacenter, default: 0] += 1 }

@@ -1,7 +1,7 @@
 package import CQL
 import Storage
 
-/// What storage could not do, in words for a client.
+/// Converts storage errors to client errors.
 package enum StorageFailure {
     package static func words(_ error: any Error) -> String { "\(error)" }
 

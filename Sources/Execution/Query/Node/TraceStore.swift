@@ -6,16 +6,16 @@ import Environment
 import Primitives
 import Storage
 
-/// What a trace says of its request as a whole.
+/// The request-level fields of a trace.
 package struct TracedRequest: Sendable {
-    /// What kind of request it was, in words.
+    /// A description of the kind of request.
     package var request: String
     /// The address of the client.
     package var client: [UInt8]
     package var parameters: [(String, String)]
-    /// Where it belongs in the trace of an application.
+    /// The parent span in the application's distributed trace.
     package var parent: TraceParent?
-    /// With which code it was refused. What was said of it may hold values.
+    /// The error code, if the request failed. The message is omitted because it may contain values.
     package var errorCode: Int32?
 
     package init(request: String = "", client: [UInt8], parameters: [(String, String)] = []) {
@@ -25,30 +25,30 @@ package struct TracedRequest: Sendable {
     }
 }
 
-/// Which requests are traced, and where their traces go: into the tables of `system_traces`, which are replicated like
-/// those of users, so that every node has the traces of all.
+/// Samples requests for tracing and stores their traces in `system_traces`. That keyspace is replicated like a user
+/// keyspace, so any node can read any trace.
 extension ShardExecutor {
-    /// Whether a request is to be traced of which the client has not said so (`ShardGroup.traceProbability`).
+    /// Randomly decides whether to trace a request whose client did not ask for it (`ShardGroup.traceProbability`).
     ///
-    /// Asked only while `traceThreshold` is not 0.
+    /// Called only while `traceThreshold` is not 0.
     package func drawsTrace() -> Bool {
         host.entropy.next() <= traceThreshold
     }
 
-    /// Begins to trace a request.
+    /// Starts tracing a request.
     package func makeTrace() -> RequestTrace {
         coordination.view.messages.makeTrace(identifiers.next())
     }
 
-    /// How long answers are waited for that come after the client's. Whoever reads the trace waits for its session, and
-    /// some drivers not for long.
+    /// How long to wait for replica responses that arrive after the client's response. Clients wait for the session row
+    /// before reading a trace, and some drivers time out quickly.
     private static let settlingLimit: Duration = .milliseconds(50)
-    /// What comes later than this is left out.
+    /// Events that arrive later than this are omitted.
     private static let latestLimit: Duration = .seconds(12)
 
-    /// Keeps the trace of a request that has just ended. The client does not wait for it.
+    /// Stores the trace of a request that has just finished. The client does not wait for it.
     ///
-    /// - Parameter isStored: whether the tables of traces get it; where there is a collector, that gets all.
+    /// - Parameter isStored: whether to write it to `system_traces`. A configured collector receives every trace.
     package func keep(_ trace: RequestTrace, of request: TracedRequest, isStored: Bool = true) {
         let duration: Int64 = trace.elapsedMicroseconds
         host.background.run("keep a trace", on: loop) { [self] in
@@ -61,14 +61,14 @@ extension ShardExecutor {
             guard isStored else { return }
             let tables = TraceStore(executor: self)
             do {
-                // The session tells readers that the events are there.
+                // The session row signals to readers that the events have been stored.
                 try await tables.store(events, of: trace)
                 try await tables.storeSession(trace, request, duration)
                 guard trace.hasOpenMessages else { return }
                 await trace.settle(within: ShardExecutor.latestLimit, on: loop)
                 try await tables.store(trace.takeEvents(), of: trace)
             } catch {
-                // A trace is a service to whoever looks at it; the request that it tells of has been answered.
+                // Tracing is best effort, and the traced request has already been answered.
             }
         }
     }
@@ -100,7 +100,7 @@ private struct TraceStore {
             ], RequestContext(consistency: .any))
     }
 
-    /// Stores what has been told, all of it at once.
+    /// Stores events in one request.
     func store(_ events: [TraceEvent], of trace: RequestTrace) async throws {
         let insertion = try executor.parse(
             "INSERT INTO system_traces.events (session_id, event_id, activity, source, source_port, source_elapsed, thread) "
@@ -108,7 +108,7 @@ private struct TraceStore {
         guard case .modification(let plan) = insertion.plan else { return }
         var last: [SocketAddress: UInt64] = [:]
         var rows: [(plan: ModificationPlan, values: [TermValue])] = []
-        // A node that forwards a message tells two stories, one after the other, of the same time.
+        // A node that forwards a message reports two event sequences that overlap in time.
         for event in events.sorted(by: { $0.wallMicroseconds < $1.wallMicroseconds }) {
             let id: UUID = identifier(of: event, after: &last)
             let elapsed = Int32(clamping: event.elapsedMicroseconds)
@@ -123,7 +123,7 @@ private struct TraceStore {
         _ = try await executor.modify(rows, kind: nil, RequestContext(consistency: .any))
     }
 
-    /// Events are read in the order of their identifiers: by time, those of one node in the order in which they came.
+    /// Returns an event ID. IDs sort by time, and keep the order of events from the same node.
     private func identifier(of event: TraceEvent, after last: inout [SocketAddress: UInt64]) -> UUID {
         let time = UInt64(bitPattern: event.wallMicroseconds &* 10 &+ UUID.unixEpoch)
         let own: UInt64 = max(time, (last[event.source] ?? 0) &+ 1)
@@ -134,7 +134,7 @@ private struct TraceStore {
 }
 
 extension RequestTrace {
-    /// A read of this node's own shards begins, of a table that is nowhere else.
+    /// Records the start of a read that only this node's shards serve.
     func addRead(_ commands: [ReadCommand], of table: CompiledTable) {
         guard let first = commands.first else { return }
         guard case .one = first.partitions else { return add("Executing seq scan for \(table.name)") }

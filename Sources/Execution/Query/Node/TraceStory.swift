@@ -2,15 +2,15 @@ package import Cluster
 package import Environment
 package import Primitives
 
-/// Where a request belongs in the trace of an application: the header `traceparent` (W3C Trace Context), which drivers put
-/// into the request's payload.
+/// A request's position in an application's distributed trace: the `traceparent` header (W3C Trace Context), which
+/// drivers put in the request's custom payload.
 package struct TraceParent: Sendable, Equatable {
     /// 32 and 16 hexadecimal digits.
     package let traceID: String
     package let spanID: String
-    /// Whether the application keeps this trace.
+    /// Whether the application samples this trace.
     package let isSampled: Bool
-    /// The header `tracestate`, which is passed on unchanged.
+    /// The `tracestate` header, which is passed on unchanged.
     package private(set) var state: String?
 
     /// Keeps a `tracestate` of printable ASCII, up to the 512 characters that W3C Trace Context asks to be propagated.
@@ -19,7 +19,7 @@ package struct TraceParent: Sendable, Equatable {
         state = String(decoding: bytes, as: UTF8.self)
     }
 
-    /// - Returns: nil for what is no such header.
+    /// - Returns: nil if the text is not a valid header.
     package init?(_ text: String) {
         let parts: [Substring] = text.split(separator: "-", omittingEmptySubsequences: false)
         // Later versions may have further parts.
@@ -33,7 +33,7 @@ package struct TraceParent: Sendable, Equatable {
         isSampled = flags & 1 == 1
     }
 
-    /// False for the usual header of a trace that the application does not keep, without a look at all of it.
+    /// Returns false for a typical header of an unsampled trace, without parsing all of it.
     package static func mayBeSampled(_ text: UnsafeRawBufferPointer) -> Bool {
         text.count != 55 || !"02468ace".utf8.contains(text[54])
     }
@@ -44,7 +44,7 @@ package struct TraceParent: Sendable, Equatable {
     }
 }
 
-/// A traced request with all that nodes have told of it.
+/// A traced request with the events from all nodes.
 package struct TraceStory: Sendable {
     package let id: UUID
     package let startedMicroseconds: Int64

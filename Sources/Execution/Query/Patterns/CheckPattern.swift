@@ -4,8 +4,8 @@ import CPCRE2
 ///
 /// `Sendable` is unchecked because the compiled pattern is a C object. Matching only reads it (pcre2api, "Multithreading").
 final class CheckPattern: @unchecked Sendable {
-    /// The steps that every value may take, the further steps for each of its bytes, and the most for any value. A step is
-    /// a backtracking point, or a scan of `bytesPerStep` bytes.
+    /// The base step limit, the additional steps per byte of the value, and the overall maximum. A step is a
+    /// backtracking point, or a scan of `bytesPerStep` bytes.
     private static let freeStepCount: Int = 100_000
     private static let stepsPerByte: Int = 100
     private static let maximumStepCount: Int = 2_000_000
@@ -46,7 +46,7 @@ final class CheckPattern: @unchecked Sendable {
         return true
     }
 
-    /// Whether the whole value matches; nil if finding out exceeds a limit.
+    /// Returns whether the entire value matches, or nil if matching exceeds a limit.
     func matches(_ value: [UInt8]) -> Bool? {
         guard let context = pcre2_match_context_create_8(nil) else { return nil }
         defer { pcre2_match_context_free_8(context) }
@@ -80,7 +80,7 @@ private struct ScanBudget {
     var byteCount: Int
     var position: Int = 0
 
-    /// Counts the bytes since the last callout; false when the budget is used up.
+    /// Charges the bytes scanned since the last callout. Returns false when the budget is exhausted.
     mutating func spend(_ block: pcre2_callout_block_8) -> Bool {
         byteCount -= max(0, block.current_position - position)
         position = block.current_position

@@ -2,7 +2,7 @@
 extension JavaPattern {
     /// A set of code points: the union of both parts.
     struct CharacterClass {
-        /// Ranges and properties, as they stand between brackets.
+        /// Ranges and properties, in the syntax used between brackets.
         var members: String = ""
         /// Patterns that match one code point each.
         var others: [String] = []
@@ -72,7 +72,7 @@ extension JavaPattern {
         return CharacterClass(members: range(first, last))
     }
 
-    /// A range as it stands between brackets, with the other case of its ASCII letters where that is ignored.
+    /// Formats a range for use between brackets, adding the other case of its ASCII letters if case is ignored.
     func range(_ first: UInt32, _ last: UInt32) -> String {
         var ranges: [(UInt32, UInt32)] = [(first, last)]
         for start: UInt32 in [0x41, 0x61] where flags.ignoresASCIICase && first <= start + 25 && last >= start {

@@ -28,7 +28,7 @@ struct JavaPattern {
     /// The largest `n` of a repetition `{n}` or `{n,m}`.
     private(set) var largestMinimumCount: Int = 0
     private(set) var flags: Flags = Flags()
-    /// What has not been read yet.
+    /// The unread input.
     var rest: ArraySlice<Unicode.Scalar>
     /// The flags outside each open group.
     private var outerFlags: [Flags] = []
@@ -114,7 +114,7 @@ struct JavaPattern {
         return counts + (take("?") ? "?" : take("+") ? "+" : "") + "(?C)"
     }
 
-    /// Reads the rest of `{n}`, `{n,}` or `{n,m}`; nil, and nothing is read, if it is none of them.
+    /// Reads the rest of `{n}`, `{n,}` or `{n,m}`. Returns nil, and consumes nothing, for anything else.
     private mutating func counts() -> String? {
         let start: ArraySlice<Unicode.Scalar> = rest
         let minimum: String = take { ("0"..."9").contains($0) }
@@ -240,7 +240,7 @@ struct JavaPattern {
         return nil
     }
 
-    /// Reads a text if it comes next.
+    /// Consumes `text` if it comes next, and returns whether it did.
     mutating func take(_ text: String) -> Bool {
         guard rest.starts(with: text.unicodeScalars) else { return false }
         rest.removeFirst(text.unicodeScalars.count)

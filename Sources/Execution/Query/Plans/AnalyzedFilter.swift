@@ -3,9 +3,9 @@ import DataModel
 import Primitives
 import Storage
 
-/// A condition on text that an index analyses. The statement's values are analysed once, however many rows are tested.
+/// A filter on text that an index analyzes. The statement's values are analyzed once, not once per row.
 struct AnalyzedFilter: Sendable {
-    /// The values of one row that are analysed already, for further conditions on the same columns.
+    /// The already analyzed values of one row, for reuse by further filters on the same columns.
     typealias RowWords = [(column: CompiledColumn, analysis: TextAnalysis, words: [[UInt8]])]
 
     private let filter: Filter
@@ -30,7 +30,7 @@ struct AnalyzedFilter: Sendable {
         }
     }
 
-    /// One entry for each filter, or none at all if no filter analyses text. An entry is nil for a filter without
+    /// Returns one entry per filter, or an empty array if no filter analyzes text. An entry is nil for a filter without
     /// analysis, and for one with an invalid value, which `Filter.admits` then reports.
     static func all(of filters: [Filter], _ bindings: Bindings) -> [AnalyzedFilter?] {
         guard filters.contains(where: \.analyzesText) else { return [] }

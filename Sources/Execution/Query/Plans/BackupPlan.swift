@@ -1,14 +1,14 @@
 package import CQL
 import DataModel
 
-/// A backup statement whose tables have keyspaces, and which has neither credentials nor unknown options.
+/// A validated backup statement: its table names are qualified, and it has neither credentials nor unknown options.
 package struct BackupPlan: Sendable {
     private static let credentialsAdvice: String =
         "Nodes read credentials from their backup_s3_* settings or their environment."
 
     package private(set) var statement: BackupStatement
 
-    /// - Parameter keyspace: that of the session. The new name of a table defaults to the keyspace of the source instead.
+    /// - Parameter keyspace: the session's keyspace. A restore target defaults to the source's keyspace instead.
     package init(_ written: BackupStatement, keyspace: String?) throws(CQLError) {
         if let url = written.destination, StatementSecrets.areIn(url: url) {
             throw .invalid(
@@ -37,8 +37,8 @@ package struct BackupPlan: Sendable {
         }
     }
 
-    /// Refuses a client that lacks a permission. Those for an existing job or schedule depend on its scope, and are
-    /// checked when it is looked up.
+    /// Rejects a client that lacks a permission. The permissions for an existing job or schedule depend on its scope,
+    /// and are checked when it is looked up.
     package func check(_ rights: BackupRights) throws(CQLError) {
         switch statement.action {
         case .backup(let scope, _), .createSchedule(_, let scope, _, _): try rights.require(.backup, on: scope)

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 
 extension CQLType {
-    /// Whether it is, or has a part of, type `duration`.
+    /// Whether the type is or contains `duration`.
     var holdsDurations: Bool { kind == .duration || parts.contains(where: \.holdsDurations) }
 
     func refuseCompositeRange() throws(CQLError) {
@@ -11,7 +11,7 @@ extension CQLType {
             message: "Slice restrictions are not supported on CompositeType and DynamicCompositeType; use a tuple")
     }
 
-    /// How errors call columns of such a type.
+    /// The description of such columns in error messages.
     var durationsText: String {
         switch self {
         case .list, .set, .map: "collections containing durations"

@@ -3,12 +3,12 @@ import DataModel
 import Primitives
 package import Storage
 
-/// From restrictions of clustering columns to ranges of byte-comparable keys.
+/// Converts clustering restrictions to ranges of byte-comparable keys.
 extension Restrictions {
-    /// The ranges of rows that are asked for: ascending, without overlap.
+    /// Returns the requested row ranges, ascending and without overlap.
     ///
-    /// - Parameter limitsLength: whether the rows are to be written, so that their keys must not be too long. Those that
-    ///   are only looked for may be: they are not there.
+    /// - Parameter limitsLength: whether to enforce the key length limit, as writes must. A read may use an overlong
+    ///   key, and simply finds no row.
     package func slices(
         _ table: CompiledTable, _ bindings: borrowing Bindings, limitsLength: Bool = false
     ) throws(CQLError) -> [ClusteringSlice] {
@@ -34,7 +34,7 @@ extension Restrictions {
         return slices
     }
 
-    /// The clustering values as they were written, by byte-comparable key. Of equal values the first one counts.
+    /// Returns the clustering values as they were written, by byte-comparable key. The first of equal values wins.
     func writtenValues(_ table: CompiledTable, _ bindings: borrowing Bindings) throws(CQLError) -> [[UInt8]: [[UInt8]]]
     {
         let all: [ClusteringPrefix] = try prefixes(table, bindings, keepsValues: true).all
@@ -68,13 +68,13 @@ extension Restrictions {
         return (prefixes, position + omittedClusteringCount)
     }
 
-    /// The first clustering columns of rows that are asked for.
+    /// A prefix of the clustering key of requested rows.
     private struct ClusteringPrefix {
         /// Byte-comparable.
         var key: [UInt8] = []
-        /// The bytes of the values by themselves.
+        /// The total size of the values before encoding.
         var valueByteCount = 0
-        /// Nil unless they are needed.
+        /// Nil unless the caller needs them.
         var values: [[UInt8]]?
 
         func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>, _ work: WorkMeter) throws(CQLError)
@@ -112,7 +112,7 @@ extension Restrictions {
         return unique
     }
 
-    /// The values that a part gives to its columns, one choice after the other.
+    /// Returns each combination of values that a part allows for its columns.
     static func choices(
         _ part: ClusteringPart, _ columns: ArraySlice<CompiledColumn>, _ bindings: borrowing Bindings
     ) throws(CQLError) -> [[[UInt8]]] {
@@ -140,7 +140,7 @@ extension Restrictions {
         return choices
     }
 
-    /// The fields of a bound tuple, all of which must be there.
+    /// Returns the fields of a bound tuple, none of which may be null.
     static func fields(_ tuple: [UInt8], _ names: [String]) throws(CQLError) -> [[UInt8]] {
         var reader = TupleReader(tuple.span.bytes)
         var values: [[UInt8]] = []
@@ -157,7 +157,7 @@ extension Restrictions {
         return values
     }
 
-    /// The rows below `prefix` between the two bounds.
+    /// Returns the slices under `prefix` that are between the range's bounds.
     private func ranges(
         _ range: ClusteringRange, below prefix: [UInt8], _ table: CompiledTable, _ bindings: borrowing Bindings
     ) throws(CQLError) -> [ClusteringSlice] {
@@ -173,8 +173,8 @@ extension Restrictions {
         return slices
     }
 
-    /// The rows on one side of a bound. For `(a, b) > (x, y)` they are those with `a > x`, and those with `a = x` and
-    /// `b > y`; with columns of different directions these lie apart in the order of rows.
+    /// Returns the rows on one side of a bound. For `(a, b) > (x, y)` these are the rows with `a > x`, and those with
+    /// `a = x` and `b > y`. The two slices are not adjacent if the columns have different clustering orders.
     private func side(
         _ bound: RangeBound, isLower: Bool, _ position: Int, _ prefix: [UInt8], _ table: CompiledTable,
         _ bindings: borrowing Bindings

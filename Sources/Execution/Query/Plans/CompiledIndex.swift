@@ -2,7 +2,7 @@ import CQL
 package import DataModel
 package import Storage
 
-/// An index as plans see it: which conditions it serves, and the terms that they look for.
+/// An index as plans see it: which restrictions it serves, and which terms they search for.
 package final class CompiledIndex: Sendable {
     package let definition: IndexDefinition
     package let column: CompiledColumn
@@ -16,14 +16,14 @@ package final class CompiledIndex: Sendable {
 
     private var type: CQLType { column.type }
     private var isText: Bool { type == .text || type == .ascii }
-    /// Whether it only finds what is near.
+    /// Whether it is a vector index, which serves only ANN queries.
     var isOfVectors: Bool {
         if case .vector = type { return definition.family == .attached }
         return false
     }
 
-    /// Whether values lie in the index in an order that Cassandra's lie in too, so that it finds ranges without ALLOW
-    /// FILTERING.
+    /// Whether it serves range restrictions without ALLOW FILTERING, which requires the same value order as Cassandra's
+    /// index.
     private var hasRanges: Bool {
         switch definition.family {
         case .plain: return false
@@ -37,7 +37,7 @@ package final class CompiledIndex: Sendable {
         }
     }
 
-    /// Whether a condition needs no ALLOW FILTERING for this index: what Cassandra's kinds of indexes say.
+    /// Returns whether it serves a restriction without ALLOW FILTERING, following Cassandra's rules for the index type.
     func serves(_ check: Filter.Check) -> Bool {
         if isOfVectors { return false }
         if definition.isFullText { return check.textCondition != nil }
@@ -50,7 +50,7 @@ package final class CompiledIndex: Sendable {
         }
     }
 
-    /// What it makes of the text that a condition compares; nil when that is compared as it is.
+    /// Returns the text analysis that applies to a filter, or nil if the text is compared verbatim.
     func analysis(for condition: Filter) -> TextAnalysis? {
         guard condition.column === column, !definition.isFullText, let analysis = target.analysis else { return nil }
         switch (condition.check, definition.part) {
@@ -60,7 +60,7 @@ package final class CompiledIndex: Sendable {
         }
     }
 
-    /// Whether a condition is a range of addresses that it serves, in which IPv4 addresses have their IPv6 form. Clustering
+    /// Returns whether it serves an `inet` range filter in which IPv4 addresses compare in their IPv6 form. Clustering
     /// columns keep their own order.
     func comparesAsIPv6(_ condition: Filter) -> Bool {
         guard condition.column === column, definition.family == .attached, type == .inet, column.kind != .clustering
@@ -72,7 +72,7 @@ package final class CompiledIndex: Sendable {
         }
     }
 
-    /// Whether it finds the rows that a condition admits, though the condition may take ALLOW FILTERING.
+    /// Returns whether it can find the rows that match a restriction, even if that restriction needs ALLOW FILTERING.
     func finds(_ check: Filter.Check) -> Bool {
         if serves(check) { return true }
         if isOfVectors || target.analysis != nil || definition.isFullText { return false }

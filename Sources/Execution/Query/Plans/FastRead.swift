@@ -1,21 +1,21 @@
 import DataModel
 
-/// A read of plain columns of one row, or of a run of rows of one partition, by values that are bound or constant: what
-/// most SELECTs are.
+/// A read of plain columns from one row, or from one slice of a partition, by bound or constant values. Most SELECTs
+/// have this shape.
 public final class FastRead: Sendable {
-    /// One end of the run, in the order of rows.
+    /// One end of the slice, in clustering order.
     struct Bound: Sendable {
         let value: FastValue
         let isInclusive: Bool
     }
 
     let partitionKey: [FastValue]
-    /// The first clustering columns; the bounds are of the one behind them.
+    /// The clustering prefix. The bounds apply to the next column.
     let clustering: [FastValue]
     let start: Bound?
     let end: Bound?
     let limit: FastSource?
-    /// Whether it is of one row by its full key, and of columns that are a single cell: that needs no cursor.
+    /// Whether it reads single-cell columns of one row by its full primary key, which needs no cursor.
     let isOneRow: Bool
 
     init?(table: CompiledTable, restrictions: Restrictions, outputs: [CompiledColumn], limit: Expression?) {
@@ -38,9 +38,8 @@ public final class FastRead: Sendable {
         self.partitionKey = partitionKey
         self.clustering = clustering
         (self.start, self.end) = (bounds[0], bounds[1])
-        // A row of a table with static columns may exist by them alone. Digests of one row leave out keys as they were written,
-        // and would take the hidden cells of a column that was dropped and added again for live ones. They also leave out the
-        // liveness cells of a view.
+        // With static columns, a row may exist through them alone. Single-row digests omit keys as they were written
+        // and the liveness cells of a view, and would treat the old cells of a dropped and re-added column as live.
         self.isOneRow =
             clustering.count == table.clustering.count && limit == nil && table.statics.isEmpty
             && table.regulars.allSatisfy { $0.droppedAt == .min } && !table.views.isView

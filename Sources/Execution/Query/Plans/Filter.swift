@@ -21,7 +21,7 @@ package struct Filter: Sendable {
 
     package var column: CompiledColumn
     package var check: Check
-    /// What an index makes of text before it compares it: conditions that it serves hold for such text.
+    /// The text analysis of the index that serves this filter. The filter compares the analyzed text.
     package var analysis: Storage.TextAnalysis?
     /// Whether a range compares IPv4 addresses in their IPv6 form, as a storage-attached index does.
     var comparesAsIPv6: Bool = false
@@ -33,7 +33,7 @@ package struct Filter: Sendable {
 
     var analyzesText: Bool { analysis != nil || check.textCondition != nil }
 
-    /// Whether it looks for an element, or for a key of a map.
+    /// Whether it is CONTAINS or CONTAINS KEY.
     var searchesCollection: Bool {
         switch check {
         case .contains, .containsKey: true
@@ -41,7 +41,7 @@ package struct Filter: Sendable {
         }
     }
 
-    /// Whether a row passes whose value of the column is `value` (nil for null).
+    /// Returns whether a row passes, given its value for the column (nil for null).
     package func admits(_ value: [UInt8]?, _ bindings: borrowing Bindings) throws(CQLError) -> Bool {
         guard let value else { return false }
         if analysis != nil { return try AnalyzedFilter(self, bindings).admits(value) }
@@ -81,7 +81,7 @@ package struct Filter: Sendable {
         return column.form.order(left.span.bytes, right.span.bytes)
     }
 
-    /// Refuses values that no row can be compared with, whether there are rows or not.
+    /// Rejects invalid operands, even if there are no rows to compare them with.
     package func checkValues(_ bindings: borrowing Bindings) throws(CQLError) {
         switch check {
         case .compare(_, let value), .contains(let value, _), .containsKey(let value, _), .notContains(let value, _),

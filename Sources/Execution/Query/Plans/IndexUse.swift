@@ -2,15 +2,15 @@ package import CQL
 import DataModel
 package import Storage
 
-/// A condition that an index can find the rows of: any may drive a read, and the others are then held against its rows.
+/// A restriction that an index can search for. Any one of them may drive a read, and the others then filter its rows.
 package struct IndexUse: Sendable {
     package let index: CompiledIndex
-    /// Of several, all have to hold: the two ends of a range, or the searches of one text.
+    /// The checks, all of which must hold: the two ends of a range, or several searches of one text column.
     package var checks: [Filter.Check]
     /// As in `Filter`.
     var comparesAsIPv6: Bool = false
 
-    /// How few rows it finds, as far as that can be told without looking: less is better.
+    /// A static estimate of its selectivity. Lower is better.
     package var rank: Int {
         switch checks[0] {
         case .compare(.equal, _), .entry: 0
@@ -24,14 +24,14 @@ package struct IndexUse: Sendable {
 
     fileprivate var isLike: Bool { if case .like = checks[0] { true } else { false } }
 
-    /// The terms to search for; none when no row can be as the conditions want it.
+    /// Returns the terms to search for. Empty if no row can match.
     package func terms(_ bindings: borrowing Bindings) throws(CQLError) -> [IndexTerms] {
         guard comparesAsIPv6 else { return try terms(bindings) { $0 } }
-        // Terms are the addresses as they are stored, so each of the two lengths has its own range.
+        // Terms are the stored addresses, so IPv4 and IPv6 each need their own range.
         return try terms(bindings, bound: MappedAddress.nearestIPv4) + terms(bindings, bound: MappedAddress.asIPv6)
     }
 
-    /// What a full-text index is searched for; nil for another index.
+    /// Returns the clauses for a full-text index, or nil for any other index.
     func clauses(_ bindings: borrowing Bindings) throws(CQLError) -> [TextClause]? {
         guard index.target.analyzers != nil else { return nil }
         var clauses: [TextClause] = []
@@ -80,7 +80,7 @@ package struct IndexUse: Sendable {
 
     private func exact(_ value: [UInt8]) -> [IndexTerms] { index.target.terms(of: value).map { .one($0) } }
 
-    /// Terms may stand for several values, so both ends belong to what is searched.
+    /// Narrows the range. A term may represent several values, so both ends are always inclusive.
     private func narrow(
         _ range: inout (start: [UInt8], end: [UInt8]?), _ comparison: ComparisonOperator, _ value: [UInt8]
     ) throws(CQLError) {
@@ -114,15 +114,14 @@ package struct IndexUse: Sendable {
     }
 }
 
-/// Finds out which conditions of a SELECT indexes answer, and whether they answer all that the ring and the order of rows
-/// leave.
+/// Determines which restrictions of a SELECT indexes serve, and whether they serve all that the primary key does not.
 struct IndexPlanner {
     let table: CompiledTable
-    /// What neither names partitions nor rows of these.
+    /// The restrictions that select neither partitions nor rows within selected partitions.
     private let conditions: [Filter]
-    /// Whether there is a condition on several columns at once, which no index serves.
+    /// Whether there is a multi-column restriction, which no index serves.
     private let hasTuples: Bool
-    /// The conditions other than slices of rows, if there is a range of tokens. Slices need no index then.
+    /// With a token range, the restrictions other than clustering slices, which need no index in that case.
     private let tokenRangeFilters: [Filter]
 
     init(_ table: CompiledTable, _ restrictions: Restrictions) {
@@ -145,14 +144,14 @@ struct IndexPlanner {
                     ?? false)
     }
 
-    /// Whether there is nothing that an index could be asked for.
+    /// Whether there is no restriction for an index to serve.
     var isEmpty: Bool { conditions.isEmpty && !hasTuples }
 
     /// Whether some index serves a condition.
     var isServed: Bool { conditions.contains { condition in table.indexes.contains { $0.serves(condition) } } }
 
-    /// Whether nothing is left to filter, as Cassandra counts it: one plain index, one of SASI, or all storage-attached ones
-    /// together serve every condition.
+    /// Whether no filtering remains by Cassandra's rules: one legacy index, one SASI index, or all storage-attached
+    /// indexes together serve every restriction.
     var isServedWhole: Bool { !hasTuples && servesAll(conditions) || servesAll(tokenRangeFilters) }
 
     private func servesAll(_ written: [Filter]) -> Bool {
@@ -160,7 +159,7 @@ struct IndexPlanner {
         let conditions: [Filter] = written.map { Filter(column: $0.column, check: $0.check.simplified) }
         let attached: [CompiledIndex] = table.indexes.filter { $0.definition.family == .attached }
         let unserved: [Filter] = conditions.filter { condition in !attached.contains { $0.serves(condition) } }
-        // Cassandra takes all that is sought in one collection as one condition, and any index on a part of it serves that.
+        // Cassandra treats all searches in one collection as one restriction, which any index on it serves.
         let served: [Filter] = conditions.filter { condition in
             condition.check.seeksElement && attached.contains { $0.serves(condition) }
         }
@@ -178,11 +177,11 @@ struct IndexPlanner {
         }
     }
 
-    /// All conditions that may drive a read, the best first.
+    /// All restrictions that may drive a read, best first.
     var uses: [IndexUse] {
         var uses: [IndexUse] = []
         for index in table.indexes {
-            // Its terms are of no use for text that another index has analysed in another way.
+            // An index's terms are useless for text that another index has analyzed differently.
             let conditions: [Filter] = self.conditions.filter {
                 $0.analysis == nil || $0.analysis == index.analysis(for: $0)
             }
@@ -201,7 +200,7 @@ struct IndexPlanner {
             }
             if let range { uses.append(range) }
         }
-        // A pattern is known only when it is bound, so LIKE takes the index that serves every pattern, if there is one.
+        // A pattern is unknown until it is bound, so LIKE prefers an index that serves every pattern.
         let searched: Set<ObjectIdentifier> = Set(
             uses.filter { $0.isLike && $0.index.findsInfixes }.map { ObjectIdentifier($0.index.column) })
         uses.removeAll { use in
@@ -218,19 +217,19 @@ extension CompiledIndex {
 }
 
 extension Filter.Check {
-    /// Whether one search of an index applies it together with the others of its kind.
+    /// Whether one index search combines it with the other checks of its kind.
     fileprivate var isJoined: Bool {
         if case .compare(let comparison, _) = self { return comparison.isRange }
         return textCondition != nil
     }
 
-    /// The same check, with an IN of one value as an equality.
+    /// The check with a single-value IN converted to an equality.
     fileprivate var simplified: Filter.Check {
         guard case .isIn(.expressions(let values)) = self, values.count == 1 else { return self }
         return .compare(.equal, values[0])
     }
 
-    /// Whether it asks that a collection has a value, a key or an entry.
+    /// Whether it requires a collection to contain a value, a key or an entry.
     fileprivate var seeksElement: Bool {
         switch self {
         case .contains, .containsKey, .entry(_, .equal, _, _, _): true

@@ -1,12 +1,12 @@
 import CQL
 import Storage
 
-/// What LIKE looks for. A percent sign at the beginning or the end stands for any text; elsewhere it is one itself.
+/// A LIKE pattern. A leading or trailing percent sign matches any text. Elsewhere it is a literal.
 struct LikePattern: Equatable {
     private static let wildcard = UInt8(ascii: "%")
     /// Each word is searched for in the index.
     private static let maximumWordCount: Int = 1_000
-    /// Up to this length a text is compared at each position, which needs no table.
+    /// Patterns up to this length use a naive search, which needs no table.
     private static let shortByteCount: Int = 16
 
     let text: ArraySlice<UInt8>
@@ -26,10 +26,10 @@ struct LikePattern: Equatable {
         self.isOpenAfter = isOpenAfter
     }
 
-    /// The same for another text.
+    /// Returns a pattern with the same wildcards and another text.
     func looking(for text: [UInt8]) -> LikePattern { LikePattern(text[...], isOpenBefore, isOpenAfter) }
 
-    /// The words that an analysis makes of the text; without one, the text.
+    /// Returns the words that the analysis produces from the text, or the text itself if there is no analysis.
     func words(_ analysis: TextAnalysis?) throws(CQLError) -> [[UInt8]] {
         let words: [[UInt8]] = analysis?.words(of: Array(text)) ?? [Array(text)]
         guard words.count <= LikePattern.maximumWordCount else {
@@ -63,7 +63,7 @@ struct LikePattern: Equatable {
 
     /// Searches in linear time (Knuth, Morris and Pratt, Fast pattern matching in strings, 1977).
     private static func search(_ value: [UInt8], for text: [UInt8]) -> Bool {
-        // For each prefix of the text, the length of the longest shorter prefix that it ends with.
+        // For each prefix of the text, the length of its longest proper prefix that is also its suffix.
         var borders: [Int] = [0]
         func extend(_ matched: Int, by byte: UInt8) -> Int {
             var matched: Int = matched

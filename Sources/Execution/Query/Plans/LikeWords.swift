@@ -1,12 +1,12 @@
-/// Matches a word against all words of a LIKE value at once, in time that does not grow with their number.
+/// Matches a word against all words of a LIKE value in one pass, in time that does not grow with their number.
 ///
 /// It is a trie with failure links (Aho and Corasick, Efficient string matching, 1975).
 struct LikeWords: Sendable {
-    /// A prefix of a word. Links are indexes into `nodes`; 0 is the root, which is nobody's child or sibling.
+    /// A prefix of a word. Links are indexes into `nodes`. 0 is the root, which is never a child or sibling.
     private struct Node {
         var firstChild: Int32 = 0
         var nextSibling: Int32 = 0
-        /// The longest shorter prefix that this one ends with.
+        /// The node of the longest proper suffix that is also a prefix of a word.
         var failure: Int32 = 0
         var byte: UInt8 = 0
         var endsWord: Bool = false
@@ -18,7 +18,7 @@ struct LikeWords: Sendable {
     /// Set instead of the trie if there is one word.
     private let only: LikePattern?
 
-    /// - Parameter pattern: gives the wildcards, which apply to each word.
+    /// - Parameter pattern: supplies the wildcards, which apply to each word.
     init(_ words: [[UInt8]], of pattern: LikePattern) {
         isOpenBefore = pattern.isOpenBefore
         isOpenAfter = pattern.isOpenAfter
@@ -53,7 +53,7 @@ struct LikeWords: Sendable {
         nodes[node].endsWord = true
     }
 
-    /// Goes level by level, since each link depends on those of shorter prefixes.
+    /// Works breadth first, because each link depends on those of shorter prefixes.
     private mutating func linkFailures() {
         var (level, below): ([Int], [Int]) = ([0], [])
         while !level.isEmpty {

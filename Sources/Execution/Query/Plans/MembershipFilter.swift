@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// An IN or NOT IN that is checked row by row. Its values are evaluated and sorted once, however many rows are tested.
+/// An IN or NOT IN filter. Its values are evaluated and sorted once, not once per row.
 struct MembershipFilter: Sendable {
     private let values: ValueSet
     private let isNegated: Bool

@@ -4,9 +4,9 @@ package import DataModel
 /// What a statement does to one column of a row.
 package struct ColumnChange: Sendable {
     package enum Action: Sendable {
-        /// Overwrites the whole value; null deletes it.
+        /// Overwrites the entire value. Null deletes it.
         case assign(Expression)
-        /// Adds to a list's end or beginning.
+        /// Adds elements at the end or the start of a list.
         case append(Expression)
         case prepend(Expression)
         /// Adds elements to a set, or entries to a map.
@@ -22,14 +22,14 @@ package struct ColumnChange: Sendable {
         case deleteField(index: Int)
         /// `DELETE c`.
         case delete
-        /// `c = c + n` of a counter, or minus.
+        /// `c = c + n` or `c = c - n` on a counter.
         case count(Expression, isNegative: Bool)
     }
 
     package let column: CompiledColumn
     package let action: Action
 
-    /// Whether the change depends on what the row holds.
+    /// Whether the change requires a read-before-write.
     package var needsRead: Bool {
         switch (action, column.type) {
         case (.assignElement, .list), (.deleteElement, .list), (.remove, .list): true
@@ -38,14 +38,14 @@ package struct ColumnChange: Sendable {
     }
 }
 
-/// The IF of a modification.
+/// The IF clause of a modification.
 package enum WriteCondition: Sendable {
     case none
     case notExists
     case exists
     case columns([ColumnCondition])
 
-    /// Whether it names a column that each row has of its own.
+    /// Whether it names a non-static column.
     package var concernsRegulars: Bool {
         guard case .columns(let conditions) = self else { return false }
         return conditions.contains { $0.column.kind != .static }
@@ -75,7 +75,7 @@ package struct ColumnCondition: Sendable {
     package let column: CompiledColumn
     package let subject: Subject
     package let check: Check
-    /// The type of what is compared.
+    /// The type of the compared value.
     package let type: CQLType
 }
 
@@ -91,10 +91,10 @@ package final class ModificationPlan: Sendable {
     package let timestamp: Expression?
     package let timeToLive: Expression?
     package let condition: WriteCondition
-    /// Whether the statement names the key of one row or more; false for changes of static columns only, of a whole
-    /// partition and of ranges.
+    /// Whether the statement specifies the full key of one or more rows. False if it changes only static columns, an
+    /// entire partition or a range.
     package let namesRows: Bool
-    /// What the hot path needs, when the statement is simple enough for it.
+    /// The hot-path plan, if the statement is simple enough.
     package let fast: FastWrite?
     private let hasVolatileKeys: Bool
 
@@ -135,7 +135,7 @@ package final class ModificationPlan: Sendable {
         self.fast = nil
     }
 
-    /// The plan of one execution. A key such as `now()` gets one value, so that the same row is read, checked and written.
+    /// Evaluates volatile keys such as `now()` once, so that one execution reads, checks and writes the same row.
     func withStableKeys(_ bindings: Bindings) throws -> ModificationPlan {
         guard hasVolatileKeys else { return self }
         return ModificationPlan(
@@ -151,7 +151,7 @@ package final class ModificationPlan: Sendable {
     package var isCounter: Bool { table.isCounter }
 }
 
-/// Where the hot path finds a value: bound with the request, or known since the statement was prepared.
+/// The source of a value on the hot path: a bind marker, or a constant known at prepare time.
 public enum FastSource: Sendable {
     case marker(Int)
     case constant([UInt8])
@@ -165,11 +165,11 @@ public enum FastSource: Sendable {
     }
 }
 
-/// One value of a fast write: where it comes from, and the column that it must suit.
+/// One value on the hot path: its source, and the column whose type it must have.
 public struct FastValue: Sendable {
     public let source: FastSource
     public let column: CompiledColumn
-    /// Whether clients may send the value in another order than its own.
+    /// Whether the value may contain sets or maps that the client did not sort.
     let isUnordered: Bool
 
     init(_ source: FastSource, _ column: CompiledColumn) {
@@ -178,7 +178,7 @@ public struct FastValue: Sendable {
         if case .marker = source { self.isUnordered = column.form.hasUnorderedParts } else { self.isUnordered = false }
     }
 
-    /// The values of key columns; nil unless each is restricted to one that is bound or constant.
+    /// Returns the values of key columns, or nil unless each is restricted to a single bound or constant value.
     static func keys(_ restrictions: [KeyRestriction], _ columns: [CompiledColumn]) -> [FastValue]? {
         var values: [FastValue] = []
         for (restriction, column) in zip(restrictions, columns) {
@@ -190,40 +190,40 @@ public struct FastValue: Sendable {
     }
 }
 
-/// One cell of a fast write, without any reference in it: walking the cells of a row retains nothing.
+/// One cell of a hot-path write. It holds no references, so iterating over a row's cells retains nothing.
 struct FastCell {
     enum Change: UInt8 {
-        /// The value is one cell.
+        /// The value is a single cell.
         case whole
-        /// Its elements are cells, and take the place of those that are there; or come beside, before or behind them.
+        /// Each element is a cell. The elements replace the existing ones, or are added, prepended or appended to them.
         case replace, add, prepend, append
-        /// The value is what a counter changes by.
+        /// The value is a counter delta.
         case increment, decrement
     }
 
     let column: UInt16
     let kind: ValueKind
     var change: Change = .whole
-    /// The place of the marker, or `-1 - i` for constant number *i*.
+    /// The index of the marker, or `-1 - i` for constant number *i*.
     let source: Int32
 }
 
-/// A write of one row by its full key that sets columns or adds to collections or counters, with bound or constant values;
-/// or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
+/// A write of one row by its full key that sets columns or adds to collections or counters, with bound or constant
+/// values; or the DELETE of one row or partition. Its mutation is encoded directly from the request's bytes.
 ///
-/// A class, so that a request retains one thing and not every array.
+/// A class, so that a request retains one object instead of every array.
 public final class FastWrite: Sendable {
     enum Deleted { case row, partition }
 
     let deleted: Deleted?
     public let partitionKey: [FastValue]
     public let clustering: [FastValue]
-    /// In ascending order of column id.
+    /// Sorted by column ID.
     let cells: [FastCell]
     /// The columns of the cells.
     let columns: [CompiledColumn]
     let constants: [[UInt8]]
-    /// Bound cells that clients may send in another order than their own.
+    /// The bound values that may contain unsorted sets or maps.
     let unordered: [FastValue]
     public let writesMarker: Bool
     public let timestamp: FastSource?
@@ -302,7 +302,7 @@ public final class FastWrite: Sendable {
 }
 
 extension CQLType {
-    /// Whether normalising a value compares decimals. That can take long, and the hot path has no `WorkMeter`.
+    /// Whether normalizing a value compares decimals. That can be slow, and the hot path has no `WorkMeter`.
     fileprivate var sortsDecimals: Bool {
         if kind == .set || kind == .map, ComparableForm(parts[0]).hasDecimals { return true }
         return parts.contains { $0.sortsDecimals }

@@ -1,9 +1,9 @@
 import CQL
 import DataModel
 
-/// The clustering key that a write must give, and how it differs in compact tables.
+/// The clustering key that a write must specify, and the exceptions for compact tables.
 extension ModificationPlanner {
-    /// A clustering key beside static columns alone suggests that the statement was meant differently.
+    /// Rejects clustering restrictions in a statement that modifies only static columns, which is probably a mistake.
     func refuseClustering(_ restrictions: Restrictions, _ statement: String) throws(CQLError) {
         if restrictions.restrictsClustering {
             throw .invalid(
@@ -12,7 +12,7 @@ extension ModificationPlanner {
         }
     }
 
-    /// How many clustering values the written rows omit. Only dense tables allow any, and only at the end of the key.
+    /// Returns how many clustering values the written rows omit. Only dense tables allow this, at the end of the key.
     func omittedClusteringCount(given isGiven: (CompiledColumn) -> Bool) throws(CQLError) -> Int {
         let missing: [CompiledColumn] = table.clustering.filter { !isGiven($0) }
         guard let first = missing.first else { return 0 }
@@ -42,7 +42,7 @@ extension ModificationPlan.Kind {
 }
 
 extension CompiledColumn {
-    /// Checks a write whose clustering key begins with this column and has no bytes.
+    /// Checks a write whose clustering key starts with this column and is empty.
     func checkEmptyKey() throws(CQLError) {
         if refusesEmptyKey { throw .invalid(message: "Invalid empty or null value for column \(name)") }
     }

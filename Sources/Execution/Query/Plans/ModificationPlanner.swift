@@ -2,7 +2,7 @@ package import CQL
 import DataModel
 import Primitives
 
-/// Plans INSERT, UPDATE and DELETE: checks them against the table and works out what each does to which column.
+/// Plans INSERT, UPDATE and DELETE: validates them against the table and determines the change to each column.
 package struct ModificationPlanner {
     package let table: CompiledTable
     package var binder: TermBinder
@@ -178,7 +178,7 @@ package struct ModificationPlanner {
         }
     }
 
-    /// By how much a counter counts. A constant is told what it is for, a marker what it sends.
+    /// Binds a counter delta. A literal is bound as `counter`, and a marker as the `bigint` that clients send.
     private mutating func count(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> Expression {
         if case .literal = value { return try binder.bind(value, to: .counter, named: column.name) }
         return try binder.bind(value, to: binder.namesUserFunction(value) ? .counter : .bigint, named: column.name)
@@ -198,7 +198,7 @@ package struct ModificationPlanner {
         }
     }
 
-    /// `c = c + value` of a column that is no counter, which only a transaction can do.
+    /// `c = c + value` on a non-counter column, which only a transaction allows.
     private mutating func arithmetic(_ sign: ArithmeticOperator, _ value: Term, _ column: CompiledColumn)
         throws(CQLError) -> ColumnChange
     {
@@ -254,8 +254,8 @@ package struct ModificationPlanner {
         return (index, type.fieldTypes[index])
     }
 
-    /// A statement may change a column several times unless one of the changes replaces the whole value, or two the
-    /// same field.
+    /// A statement may change a column several times, unless one change replaces the entire value or two set the same
+    /// field.
     private func checkOverlap(_ changes: [ColumnChange]) throws(CQLError) {
         var changed: Set<String> = []
         var replaced: Set<String> = []
@@ -401,7 +401,7 @@ package struct ModificationPlanner {
         }
     }
 
-    /// Refuses ranges of what holds durations: of one month and thirty days neither is the longer.
+    /// Rejects range conditions on types that contain durations, which have no total order (one month versus 30 days).
     static func checkRange(_ type: CQLType, _ comparison: ComparisonOperator) throws(CQLError) {
         try type.refuseCompositeRange()
         guard type.holdsDurations else { return }

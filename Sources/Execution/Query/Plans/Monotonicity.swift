@@ -20,7 +20,7 @@ extension CompiledSelector {
             function.shortName.hasSuffix("blob") || function.shortName.hasPrefix("blob")
                 || function.shortName.hasSuffix("json")
         {
-            // Several blobs can stand for one value of these types.
+            // Several blobs can decode to the same value of these types.
             if [.decimal, .varint, .boolean].contains(function.returnType) { return false }
             return arguments[0].isMonotonic && !arguments[0].hasDecimals
         }
@@ -53,7 +53,7 @@ extension CompiledSelector {
         return Self.monotonicOperators.contains(name) || varying[0] == 0 && Self.monotonicFunctions.contains(name)
     }
 
-    /// Refuses bound values with which the function is not monotonic.
+    /// Rejects bound values for which the function is not monotonic.
     func checkMonotonic(with bindings: Bindings) throws {
         if let duration = addedDuration, let bytes = try SelectorEvaluation.value(duration, bindings, aggregates: []),
             Self.hasMonths(bytes)
@@ -81,7 +81,7 @@ extension CompiledSelector {
     /// Whether equal values can have different scales, which their text or bytes would show.
     private var hasDecimals: Bool { type.map { ComparableForm($0).hasDecimals } ?? false }
 
-    /// False also where that is not known, as for bind markers.
+    /// Returns false if equality is unknown, as for bind markers.
     private func isSame(as other: CompiledSelector) -> Bool {
         switch (self, other) {
         case (.column(let left), .column(let right)): left === right
@@ -92,7 +92,7 @@ extension CompiledSelector {
         }
     }
 
-    /// The type before an argument is converted to that of a parameter.
+    /// The selector's own type, before any conversion to a parameter type.
     private var type: CQLType? {
         switch self {
         case .column(let column): column.type

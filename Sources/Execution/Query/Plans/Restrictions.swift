@@ -2,10 +2,10 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// The values of an IN: listed one by one, or bound as a whole list.
+/// The values of an IN: listed individually, or bound as one list.
 package enum Membership: Sendable {
     case expressions([Expression])
-    /// A list of values; its elements are checked one by one.
+    /// A list value, whose elements are validated individually.
     case list(Expression, element: CQLType)
 
     package func values(_ bindings: borrowing Bindings, named name: String) throws(CQLError) -> [[UInt8]] {
@@ -37,7 +37,7 @@ package enum Membership: Sendable {
     }
 }
 
-/// What a WHERE clause says of one column of the primary key.
+/// The restriction on one primary key column.
 package enum KeyRestriction: Sendable {
     case equal(Expression)
     case isIn(Membership)
@@ -45,12 +45,12 @@ package enum KeyRestriction: Sendable {
 
 /// One end of a range of clustering keys, or of tokens.
 package struct RangeBound: Sendable {
-    /// One value for each column of the range, from its first.
+    /// One value for each column of the range, starting at its first column.
     package var values: [Expression]
     package var isInclusive: Bool
 }
 
-/// The last, open part of a clustering restriction: a range over one column, or over several compared as one.
+/// The final, range part of a clustering restriction: over one column, or over several compared as a tuple.
 package struct ClusteringRange: Sendable {
     /// The position of the range's first column.
     package var position: Int
@@ -58,7 +58,7 @@ package struct ClusteringRange: Sendable {
     package var upper: RangeBound?
 }
 
-/// Several clustering columns, given as one of several tuples.
+/// A multi-column equality or IN on clustering columns.
 package struct ClusteringTuples: Sendable {
     package var columnCount: Int
     package var choices: [[Expression]]
@@ -66,7 +66,7 @@ package struct ClusteringTuples: Sendable {
     package var list: Expression?
 }
 
-/// A part of a clustering restriction that names rows.
+/// A part of a clustering restriction that specifies exact values.
 package enum ClusteringPart: Sendable {
     case column(KeyRestriction)
     case tuples(ClusteringTuples)
@@ -79,29 +79,29 @@ package enum ClusteringPart: Sendable {
     }
 }
 
-/// The clustering columns from the first tuples on: several at once, and what is given after them.
+/// The clustering restrictions from the first multi-column restriction onward.
 package struct ClusteringTail: Sendable {
     package var parts: [ClusteringPart] = []
 
     package var columnCount: Int { parts.reduce(0) { $0 + $1.columnCount } }
 }
 
-/// What a WHERE clause asks for, sorted by who answers it: the ring, the order of rows, or a filter.
+/// The restrictions of a WHERE clause, grouped by how they are applied: by token, by clustering order, or as filters.
 package struct Restrictions: Sendable {
-    /// One for each column of the partition key, when all are restricted so that partitions can be named.
+    /// One per partition key column if all of them have an equality or IN. Otherwise empty.
     package var partitionKey: [KeyRestriction] = []
     package var tokenLower: RangeBound?
     package var tokenUpper: RangeBound?
-    /// For a prefix of the clustering columns, each restricted to values.
+    /// The equalities and INs on a prefix of the clustering columns.
     package var clustering: [KeyRestriction] = []
-    /// The columns behind these, when some are given as tuples.
+    /// The restrictions on the following columns, if any is a multi-column restriction.
     package var clusteringTuples: ClusteringTail?
     package var clusteringRange: ClusteringRange?
     /// How many clustering values a write to a dense table omits at the end of the key.
     var omittedClusteringCount: Int = 0
-    /// What neither keys nor order can answer.
+    /// The restrictions that the primary key cannot serve.
     package var filters: [Filter] = []
-    /// Whether the statement says ALLOW FILTERING.
+    /// Whether the statement has ALLOW FILTERING.
     var allowsFiltering: Bool = false
 
     package init() {}
@@ -109,10 +109,10 @@ package struct Restrictions: Sendable {
     package var namesPartitions: Bool { !partitionKey.isEmpty }
     package var hasTokenRange: Bool { tokenLower != nil || tokenUpper != nil }
     package var restrictsClustering: Bool { valuedClusteringCount > 0 || clusteringRange != nil }
-    /// How many clustering columns, from the first on, are restricted to values.
+    /// The number of leading clustering columns that are restricted to exact values.
     package var valuedClusteringCount: Int { clustering.count + (clusteringTuples?.columnCount ?? 0) }
 
-    /// Whether at most one partition is named.
+    /// Whether it selects a single partition by key.
     package var namesOnePartition: Bool {
         namesPartitions
             && partitionKey.allSatisfy {
@@ -121,9 +121,9 @@ package struct Restrictions: Sendable {
             }
     }
 
-    /// The value of an expression that must have one.
+    /// Evaluates an expression that must not be null or unset.
     ///
-    /// - Parameter isPartition: whether the column is one of the partition key: unset counts as null there.
+    /// - Parameter isPartition: whether the column is part of the partition key, where unset counts as null.
     package static func required(
         _ expression: Expression, _ bindings: borrowing Bindings, named name: String, isPartition: Bool = false
     ) throws(CQLError) -> [UInt8] {
@@ -142,7 +142,7 @@ package struct Restrictions: Sendable {
 }
 
 extension Restrictions {
-    /// The keys of the partitions that are named, in the order of their columns' types and without repetition.
+    /// Returns the keys of the selected partitions, sorted by their columns' types and without duplicates.
     package func partitionKeys(_ table: CompiledTable, _ bindings: borrowing Bindings) throws(CQLError) -> [[UInt8]] {
         var choices: [[[UInt8]]] = []
         for (index, restriction) in partitionKey.enumerated() {
@@ -151,7 +151,7 @@ extension Restrictions {
             case .equal(let expression):
                 let value: [UInt8] = try Restrictions.required(
                     expression, bindings, named: column.name, isPartition: true)
-                // JSON can give an empty value that no client could bind to find the row.
+                // JSON can produce an empty value that no client could bind to find the row.
                 if value.isEmpty, column.type == .tinyint || column.type == .smallint {
                     try Expression.check(value, column.validator)
                 }
@@ -183,7 +183,7 @@ extension Restrictions {
         return encoded
     }
 
-    /// Combinations of IN values that one statement may have.
+    /// The maximum number of combinations of IN values in one statement.
     static let combinationLimit = 65_535
 
     static func checkCombinations(_ prefixes: Int, _ values: Int) throws(CQLError) {
@@ -194,7 +194,7 @@ extension Restrictions {
         }
     }
 
-    /// Bytes that all combinations may have together. Each one repeats the values of the other key columns.
+    /// The maximum total size of all combinations. Each one repeats the values of the other key columns.
     private static let combinationByteLimit: Int = 128 << 20
 
     static func addKeyBytes(_ byteCount: Int, to total: inout Int) throws(CQLError) {
@@ -205,7 +205,7 @@ extension Restrictions {
         }
     }
 
-    /// Joins the columns of a partition key.
+    /// Encodes a partition key from its components.
     package static func partitionKey(_ components: [[UInt8]], _ table: CompiledTable) throws(CQLError) -> [UInt8] {
         var writer = ByteWriter()
         try checkKeyLength(components.reduce(0) { $0 + $1.count })
@@ -221,7 +221,7 @@ extension Restrictions {
         return writer.array()
     }
 
-    /// Refuses the bytes of a partition key, or of all clustering columns, when they are too many.
+    /// Rejects a partition key or clustering key that is too long.
     @inline(__always)
     static func checkKeyLength(_ byteCount: Int) throws(CQLError) {
         guard byteCount <= PartitionKey.maximumByteCount else {
@@ -232,7 +232,7 @@ extension Restrictions {
 
     static func sortedUnique(_ values: [[UInt8]], _ form: ComparableForm) -> [[UInt8]] {
         let sorted: [[UInt8]] = values.sorted {
-            // Values of equal order can have different bytes, as 1.0 and 1.00 do.
+            // Values that compare equal can have different bytes, such as 1.0 and 1.00.
             let order: Int = form.order($0.span.bytes, $1.span.bytes)
             return order != 0 ? order < 0 : $0.lexicographicallyPrecedes($1)
         }
@@ -241,7 +241,7 @@ extension Restrictions {
         return unique
     }
 
-    /// The smallest and largest token that a token range admits; nil when it admits none.
+    /// Returns the smallest and largest token of the token range, or nil if it is empty.
     package func tokenRange(_ bindings: borrowing Bindings) throws(CQLError) -> (first: Int64, last: Int64)? {
         var first = Int64.min
         var last = Int64.max
@@ -251,7 +251,7 @@ extension Restrictions {
         }
         if let upper = tokenUpper {
             let value = try Restrictions.token(upper, bindings)
-            // The smallest token, as an end, means the end of the ring: that is how drivers write the last range.
+            // The minimum token as an upper bound means the end of the ring. Drivers write the last range that way.
             if value != .min {
                 last = upper.isInclusive ? value : value - 1
             } else if upper.isInclusive, tokenLower != nil {

@@ -1,19 +1,19 @@
 package import CQL
 import DataModel
 
-/// An expression of a selection whose type is known.
+/// A type-checked selector.
 package indirect enum CompiledSelector: Sendable {
     case column(CompiledColumn)
     case cellTimes(CellTimes)
     /// A constant, or a bound value.
     case term(Expression)
     case call(ScalarFunction, [CompiledSelector])
-    /// The value of the aggregate at an index of the plan's list.
+    /// The result of the aggregate at this index in the plan's list.
     case aggregate(Int)
 }
 
 extension CompiledSelector {
-    /// The columns that it takes values from.
+    /// The columns that it reads.
     package var columns: [CompiledColumn] {
         switch self {
         case .column(let column): [column]
@@ -24,30 +24,30 @@ extension CompiledSelector {
     }
 }
 
-/// An aggregate of a selection and what it is given for each row; nil for `count(*)`.
+/// An aggregate in a selection and its per-row argument, which is nil for `count(*)`.
 package struct AggregateUse: Sendable {
     package let function: AggregateFunction
     package let argument: CompiledSelector?
 }
 
-/// What GROUP BY asks for.
+/// The resolved GROUP BY clause.
 package struct Grouping: Sendable {
-    /// How many columns of the primary key, from its first, make a group; zero without GROUP BY.
+    /// The number of leading primary key columns that form a group. Zero without GROUP BY.
     package var columnCount = 0
-    /// Stands for the last of these columns: rows for which it has the same value are one group.
+    /// A function of the last of these columns. Rows with the same function value form one group.
     package var function: CompiledSelector?
 
     package init() {}
 }
 
-/// What ORDER BY asks for.
+/// The resolved ORDER BY clause.
 package struct RowOrder: Sendable {
     package var isReversed = false
-    /// Whether rows of several partitions have to be put in order.
+    /// Whether rows from several partitions have to be sorted.
     package var sortsRows = false
-    /// The clustering columns that decide, from the first on.
+    /// The number of leading clustering columns that determine the order.
     package var columnCount = 0
-    /// Set when the nearest rows come first, whatever their keys are.
+    /// Set if rows are ordered by vector similarity instead of by key.
     package var nearest: NearestOrder?
     /// Set when the rows with the highest BM25 scores come first. With `nearest`, both rankings are fused.
     package var best: TextCondition?
@@ -63,7 +63,7 @@ package struct NearestOrder: Sendable {
     package let index: CompiledIndex
     package let vector: Expression
 
-    /// The vector that others are held against.
+    /// Evaluates the query vector.
     func vector(_ bindings: borrowing Bindings) throws(CQLError) -> NearVector {
         let name: String = index.column.name
         switch try vector.evaluate(bindings) {
@@ -90,7 +90,7 @@ package struct OutputColumn: Sendable {
 package final class SelectPlan: Sendable {
     package let table: CompiledTable
     package let restrictions: Restrictions
-    /// The conditions that indexes find the rows of, the best first.
+    /// The restrictions that indexes can search for, best first.
     package let indexes: [IndexUse]
     package let outputs: [OutputColumn]
     package let aggregates: [AggregateUse]
@@ -102,7 +102,7 @@ package final class SelectPlan: Sendable {
     package let isReversed: Bool
     /// For ORDER BY with several partitions: rows are sorted after they are read.
     package let sortsRows: Bool
-    /// By how many clustering columns, from the first on.
+    /// The number of leading clustering columns to sort by.
     package let sortedColumnCount: Int
     package let nearest: NearestOrder?
     let best: TextCondition?
@@ -111,16 +111,16 @@ package final class SelectPlan: Sendable {
     package let perPartitionLimit: Expression?
     package let metadata: ResultMetadata
     package let warnings: [String]
-    /// When every output is a plain column: which, in order. The fast way of writing rows.
+    /// The output columns in order, if all outputs are plain columns. This enables the fast way of encoding rows.
     package let plainColumns: [CompiledColumn]?
-    /// The ids of the static and regular columns that have to be read, ascending; nil for all of them.
+    /// The IDs of the static and regular columns to read, ascending, or nil for all.
     package let wantedColumns: [UInt16]?
-    /// When the statement reads rows of one partition by bound or constant values: where they come from.
+    /// The hot-path plan, if the statement reads rows of one partition by bound or constant values.
     package let fast: FastRead?
-    /// Whether every live row becomes a row of the result, in the order in which it is read; or is only counted.
+    /// Whether every live row is returned in read order, or is only counted, respectively.
     let showsEveryRow: Bool
     let countsEveryRow: Bool
-    /// The same statement for those who see masks instead of values; nil when it shows nothing that is masked.
+    /// The variant of this plan with column masks applied, or nil if it returns no masked column.
     let masked: SelectPlan?
     /// The masked columns that it restricts.
     let restrictedMasks: [CompiledColumn]
@@ -191,7 +191,7 @@ package final class SelectPlan: Sendable {
         let wantedColumns = SelectPlan.wantedColumns(table, outputs, aggregates, restrictions, order)
         self.wantedColumns = wantedColumns
         self.masked = masked
-        // A ranking tells about as much as a condition, and a score tells how frequent terms are in the unmasked texts.
+        // A ranking reveals about as much as a restriction, and a score reveals term frequencies in the unmasked text.
         let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
         let restricted: [CompiledColumn] =
             table.hasMasks
@@ -211,14 +211,14 @@ package final class SelectPlan: Sendable {
             ? FastRead(table: table, restrictions: restrictions, outputs: plain ?? [], limit: limit) : nil
     }
 
-    /// Whether it goes through a range of the table itself.
+    /// Whether it is a range scan of the base table, without an index.
     var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
     var isRanked: Bool { nearest != nil || best != nil }
     var isHybrid: Bool { nearest != nil && best != nil }
     package var groupColumnCount: Int { grouping.columnCount }
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 
-    /// The ids of the static and regular columns that have to be read, ascending; nil for all of them.
+    /// Returns the IDs of the static and regular columns to read, ascending, or nil for all.
     private static func wantedColumns(
         _ table: CompiledTable, _ outputs: [OutputColumn], _ aggregates: [AggregateUse], _ restrictions: Restrictions,
         _ order: RowOrder

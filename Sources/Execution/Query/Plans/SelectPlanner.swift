@@ -92,7 +92,7 @@ package struct SelectPlanner {
         }) {
             throw .invalid(message: "Vector indexes only support ANN queries")
         }
-        // The refusals below are Cassandra's, which has no text search.
+        // The errors below come from Cassandra, which has no text search.
         let searchesText: Bool = restrictions.searchesText || statement.orderBy.contains { $0.rankedBy != nil }
         guard indexes.isServed, !searchesText else { return }
         if restrictions.namesPartitions, !restrictions.namesOnePartition {
@@ -182,7 +182,7 @@ package struct SelectPlanner {
 
     // MARK: Grouping and order
 
-    /// How many columns of the primary key make a group, and the function that stands for the last of them.
+    /// Resolves GROUP BY to a number of primary key columns and an optional function of the last one.
     private mutating func groupBy(_ selectors: [Selector], _ restrictions: Restrictions) throws(CQLError) -> Grouping {
         guard !selectors.isEmpty else { return Grouping() }
         let keys: [CompiledColumn] = table.partitionKey + table.clustering
@@ -304,7 +304,7 @@ package struct SelectPlanner {
         return order
     }
 
-    /// A column that is named again keeps its place and takes the later direction.
+    /// A repeated column keeps its first position and takes its last direction.
     private static func latest(_ orderings: [Ordering]) -> [Ordering] {
         var latest: [Ordering] = []
         var places: [String: Int] = [:]
@@ -321,7 +321,7 @@ package struct SelectPlanner {
 }
 
 extension CompiledTable {
-    /// How a condition compares text: as the first index by name that serves it and analyses text does.
+    /// Returns the text analysis for a filter: that of the first index, by name, that serves it and analyzes text.
     fileprivate func analysis(for filter: Filter) -> TextAnalysis? {
         let serving: [CompiledIndex] = indexes.filter { $0.definition.family != .plain && $0.serves(filter) }
         return (serving.isEmpty ? indexes : serving).lazy.compactMap { $0.analysis(for: filter) }.first

@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// Calls of a name that user-defined functions or aggregates have.
+/// Calls to a name that has user-defined functions or aggregates among its overloads.
 extension SelectorCompiler {
     mutating func call(
         _ name: QualifiedName, among overloads: [UserFunction], _ selectors: [Selector]
@@ -45,7 +45,7 @@ extension SelectorCompiler {
         return .call(ScalarFunction.sorting(type), [selector])
     }
 
-    /// A set or map whose keys can be compared.
+    /// Returns a selector for a set or map whose keys can be compared.
     func searchable(_ item: CompiledItem) -> CompiledSelector {
         item.type.parts[0].parts.isEmpty ? item.selector : comparable(item.selector, item.type)
     }

@@ -2,14 +2,14 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// An expression of a selection with its type, and the name of the result's column when no alias gives one.
+/// A compiled selector with its type, and its result column name if it has no alias.
 package struct CompiledItem: Sendable {
     package let selector: CompiledSelector
     package let type: CQLType
     package let name: String
 }
 
-/// Compiles the expressions of a selection: finds their columns, functions and types.
+/// Compiles selectors by resolving their columns, functions and types.
 package struct SelectorCompiler {
     package let table: CompiledTable
     package var binder: TermBinder
@@ -26,7 +26,7 @@ package struct SelectorCompiler {
         self.resolver = TypeResolver(keyspace: keyspace)
     }
 
-    /// - Parameter expected: the type that the place wants of what has none of its own; nil when it wants none.
+    /// - Parameter expected: the type that the context imposes on an untyped selector, or nil if there is none.
     package mutating func compile(_ selector: Selector, expected: CQLType? = nil) throws(CQLError) -> CompiledItem {
         switch selector {
         case .column(let name):
@@ -48,7 +48,7 @@ package struct SelectorCompiler {
 
     // MARK: Terms
 
-    /// What has no type of its own: the place gives it one, or the columns and calls inside do.
+    /// Compiles an untyped selector. Its type comes from the context, or from the columns and calls inside it.
     private mutating func untyped(_ selector: Selector, _ expected: CQLType?) throws(CQLError) -> CompiledItem {
         if case .tuple(let elements) = selector, elements.count == 1, expected?.kind != .tuple {
             let inner = try compile(elements[0], expected: expected)
@@ -90,7 +90,7 @@ package struct SelectorCompiler {
         .invalid(message: "Cannot assign value \(selector.cqlText) to \(selector.cqlText) of type \(type.cqlName)")
     }
 
-    /// A literal whose type the columns and calls in it tell; every part is compiled once, so that nesting costs no more.
+    /// Infers a literal's type from the columns and calls in it. Each part is compiled once, so nesting adds no cost.
     private mutating func inferred(_ selector: Selector) throws(CQLError) -> CompiledItem {
         switch selector {
         case .list(let elements):
@@ -118,7 +118,7 @@ package struct SelectorCompiler {
         }
     }
 
-    /// Elements of one type: that of the first which has one.
+    /// Compiles elements to a common type: that of the first typed element.
     private mutating func alike(
         _ elements: [Selector], of selector: Selector
     ) throws(CQLError) -> ([CompiledSelector], CQLType) {
@@ -194,7 +194,7 @@ package struct SelectorCompiler {
 
     // MARK: Calls
 
-    /// An argument before its function is known: compiled, unless it is a term that takes its type from the function.
+    /// An argument before overload resolution. It is compiled unless its type depends on the function.
     struct Operand {
         let argument: FunctionArgument
         let item: CompiledItem?
@@ -214,7 +214,7 @@ package struct SelectorCompiler {
         return operands
     }
 
-    /// A call of the function that was found for its arguments.
+    /// Builds the call of a resolved function.
     private mutating func applied(
         _ function: ScalarFunction, _ operands: [Operand]
     ) throws(CQLError) -> (selector: CompiledSelector, names: [String]) {
@@ -414,7 +414,7 @@ extension SelectorCompiler {
             name: "\(attribute.rawValue)(\(part.name))")
     }
 
-    /// The column whose cells are asked about, and the way to the part of its value.
+    /// Returns the column whose cell attribute is selected, and appends the steps to the selected part of its value.
     private mutating func cell(
         _ selector: Selector, _ attribute: CellAttribute, _ steps: inout [CellTimes.Step]
     ) throws(CQLError) -> (CompiledColumn, CompiledItem) {
@@ -460,7 +460,7 @@ extension Selector {
         return isSum ? isRight || !isInSum : isRight && !isInSum
     }
 
-    /// The same as a term, for what says nothing of a row.
+    /// The equivalent term, if the selector does not depend on the row.
     package var asTerm: Term? {
         switch self {
         case .literal(let literal): return .literal(literal)

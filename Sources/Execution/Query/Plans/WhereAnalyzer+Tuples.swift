@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// Relations of several columns at once, and of the token.
+/// Multi-column relations and token relations.
 extension WhereAnalyzer {
     // MARK: Several columns
 

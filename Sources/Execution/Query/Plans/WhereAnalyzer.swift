@@ -2,7 +2,7 @@ package import CQL
 import DataModel
 import Primitives
 
-/// Sorts the relations of a WHERE clause: what names partitions, what names rows, what must be filtered.
+/// Classifies the relations of a WHERE clause into partition restrictions, clustering restrictions and filters.
 package struct WhereAnalyzer {
     package enum Purpose {
         case select(allowsFiltering: Bool)
@@ -16,10 +16,10 @@ package struct WhereAnalyzer {
     private var clusteringValues: [Int: KeyRestriction] = [:]
     var lowerBounds: [Int: RangeBound] = [:]
     var upperBounds: [Int: RangeBound] = [:]
-    /// By the position of their first column.
+    /// Keyed by the position of their first column.
     var clusteringTuples: [Int: ClusteringTuples] = [:]
     private var clusteringFilters: [(position: Int, filter: Filter)] = []
-    /// A column that a modification cannot be restricted by.
+    /// The first non-key column that a modification restricts, which is an error.
     private var foreignColumn: String?
     var result = Restrictions()
 
@@ -28,7 +28,7 @@ package struct WhereAnalyzer {
         self.purpose = purpose
     }
 
-    /// No class of indexes has expressions of its own.
+    /// Returns the error for a custom index expression, which no index class supports.
     private func refusal(of expression: IndexExpression, isOnly: Bool) -> CQLError {
         guard isOnly else {
             return .invalid(message: "Multiple custom index expressions in a single query are not supported")
@@ -177,7 +177,7 @@ package struct WhereAnalyzer {
     ) throws(CQLError) -> KeyRestriction? {
         switch predicate {
         case .compare(.equal, let term): return .equal(try binder.bind(term, to: column.type, named: column.name))
-        // One value of IN is as good as an equality, also for the order of rows behind it.
+        // A single-value IN is an equality, also for ordering by later clustering columns.
         case .isIn(.terms(let terms)) where terms.count == 1:
             return .equal(try binder.bind(terms[0], to: column.type, named: column.name))
         case .isIn(let values): return .isIn(try membership(values, column, &binder))
@@ -249,7 +249,7 @@ package struct WhereAnalyzer {
         }
     }
 
-    /// Refuses to compare as a whole what is kept in parts.
+    /// Rejects a comparison of an entire multi-cell column.
     private func checkWhole(_ column: CompiledColumn, _ predicate: Predicate) throws(CQLError) {
         let word: String
         switch predicate {
@@ -267,7 +267,7 @@ package struct WhereAnalyzer {
         throw .invalid(message: "Collection column '\(name) cannot be restricted by a '\(word)' relation")
     }
 
-    /// Refuses ranges of what holds durations: of one month and thirty days neither is the longer.
+    /// Rejects range restrictions on types that contain durations, which have no total order (1mo versus 30d).
     private func checkRange(_ type: CQLType) throws(CQLError) {
         try type.refuseCompositeRange()
         guard type.holdsDurations else { return }
@@ -319,7 +319,7 @@ package struct WhereAnalyzer {
         result.filters.append(Filter(column: column, check: check))
     }
 
-    // MARK: Putting it together
+    // MARK: Assembly
 
     private mutating func assemblePartitionKey(_ binder: inout TermBinder) throws(CQLError) {
         let missing: [String] = table.partitionKey.map(\.name).filter { keyRestrictions[$0] == nil }
@@ -352,7 +352,7 @@ package struct WhereAnalyzer {
         }
     }
 
-    /// The ends of a range as conditions on its first column.
+    /// Converts the bounds of a range to filters on its first column.
     static func filters(_ table: CompiledTable, _ range: ClusteringRange) -> [Filter] {
         let column: CompiledColumn = table.clustering[range.position]
         var filters: [Filter] = []
@@ -399,13 +399,13 @@ package struct WhereAnalyzer {
         result.filters += clusteringFilters.map(\.filter)
     }
 
-    /// Whether conditions may be held against rows: with ALLOW FILTERING, or where an index finds the rows.
+    /// Returns whether filtering is permitted: with ALLOW FILTERING, or if an index serves one of the checks.
     private func allowsFilters(for checks: [Filter]) -> Bool {
         guard case .select(let allowsFiltering) = purpose else { return false }
         return allowsFiltering || checks.contains { check in table.indexes.contains { $0.serves(check) } }
     }
 
-    /// Refuses what is given as a part of tuples and by itself too.
+    /// Rejects a column that is restricted both in a tuple and individually.
     private func checkTuples() throws(CQLError) {
         for (first, tuples) in clusteringTuples {
             for position in first..<(first + tuples.columnCount)
@@ -417,7 +417,7 @@ package struct WhereAnalyzer {
         }
     }
 
-    /// Clustering columns after a gap, or after a range, cannot use the order of rows.
+    /// Restrictions on clustering columns after a gap or after a range cannot use the clustering order.
     private mutating func addSkippedClustering() throws(CQLError) {
         for position in 0..<table.clustering.count {
             let column = table.clustering[position]
@@ -458,7 +458,7 @@ package struct WhereAnalyzer {
         return "SELECT"
     }
 
-    /// - Parameter known: what the column was restricted by before.
+    /// - Parameter known: the column's earlier restriction.
     static func twice(_ column: CompiledColumn, _ known: KeyRestriction) -> CQLError {
         var word = "an Equal"
         if case .isIn = known { word = "a IN" }

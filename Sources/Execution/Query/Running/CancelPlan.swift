@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// A DELETE from `system_views.running_statements`. It names one statement, so it cannot succeed in part.
+/// A DELETE from `system_views.running_statements`. It names one statement, so it cannot partially succeed.
 package struct CancelPlan: Sendable {
     private let id: Expression
 

@@ -1,7 +1,7 @@
 package import CQL
 import Synchronization
 
-/// Tells all shards that work on a read that it has been cancelled. They check it between steps.
+/// Signals to all shards that work on a read that it has been canceled. They check it between steps.
 package final class ReadCancellation: Sendable {
     /// INVALID, because drivers retry OVERLOADED, SERVER_ERROR and some timeouts.
     package static let error: CQLError = .invalid(
@@ -18,7 +18,7 @@ package final class ReadCancellation: Sendable {
 
     var hasWaitEnded: Bool { waitFlag.load(ordering: .relaxed) }
 
-    /// Has a read that waits for changes answer with its position.
+    /// Makes a read that is waiting for changes respond with its position.
     package func endWait() { waitFlag.store(true, ordering: .relaxed) }
 
     package func check() throws(CQLError) {

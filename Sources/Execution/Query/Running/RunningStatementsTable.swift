@@ -20,7 +20,7 @@ struct RunningStatementsTable: Sendable {
     /// The request that reads the table, or deletes from it.
     let context: RequestContext
 
-    /// The visible statements, except the one that asks.
+    /// Returns the statements that the caller may see, except the caller's own request.
     func rows() async throws -> [LiveViews.Row] {
         let seesAll: Bool = isGranted(.select)
         var rows: [LiveViews.Row] = []
@@ -69,7 +69,7 @@ struct RunningStatementsTable: Sendable {
 
     private func isOwn(_ statement: any RunningStatement) -> Bool {
         guard let actor = context.login?.actor else { return true }
-        // A role that was dropped and created again is another one.
+        // A role that was dropped and recreated is a different role.
         return (try? statement.login?.actor.renewed(under: actor.rules))?.role == actor.role
     }
 

@@ -10,7 +10,7 @@ import Storage
 ///     k, c, v, PRIMARY KEY (k, c)     k, c, v
 ///     k, c, PRIMARY KEY (k, c)        k, c, [value empty]
 package enum CompactLayout {
-    /// Gives compact storage to the definition of a table that has no data yet. A hidden value column gets the last id.
+    /// Applies compact storage to the definition of an empty table. A hidden value column gets the last column ID.
     package static func applied(to table: TableDefinition) throws(CQLError) -> TableDefinition {
         try check(table.columns)
         let isStatic: Bool = table.clustering.isEmpty
@@ -41,7 +41,7 @@ package enum CompactLayout {
         return compact
     }
 
-    /// Refuses declared columns that a compact table cannot have.
+    /// Rejects declared columns that a compact table cannot have.
     static func check(_ columns: [ColumnDefinition]) throws(CQLError) {
         if columns.contains(where: \.type.isMultiCell) {
             throw .invalid(message: "Non-frozen collections and UDTs are not supported with COMPACT STORAGE")

@@ -1,15 +1,15 @@
 internal import CQL
 internal import Storage
 
-/// The `compaction` option of a table: checked by the parser of the storage engine, and in the form that is kept.
+/// A table's `compaction` option, validated by the storage engine's parser and normalized for the schema.
 struct CompactionOptions {
     private static let thresholds: [String: String] = ["min_threshold": "4", "max_threshold": "32"]
 
     let strategy: CompactionClass
-    /// Without the class.
+    /// The sub-options, without `class`.
     private(set) var options: [String: String]
 
-    /// - Throws: a configuration error for an unknown strategy, and for options that it does not have or allow.
+    /// - Throws: a configuration error for an unknown strategy, or for unknown or invalid options.
     init(_ map: [String: String]) throws(CQLError) {
         guard let writtenName = map["class"] else {
             throw .configError(message: "Missing sub-option 'class' for the 'compaction' option")
@@ -28,9 +28,9 @@ struct CompactionOptions {
         } catch { throw .configError(message: error.reason) }
     }
 
-    /// What is kept and shown.
+    /// The option as it is stored and displayed.
     var map: [String: String] { options.merging(["class": strategy.className]) { _, name in name } }
 
-    /// The false positive chance that tables of the strategy start with.
+    /// The default Bloom filter false positive chance for the strategy.
     var bloomFilterFalsePositiveChance: Double { strategy == .leveled ? 0.1 : 0.01 }
 }

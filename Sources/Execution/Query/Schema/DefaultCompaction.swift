@@ -1,14 +1,14 @@
 package import CQL
 
-/// How tables are compacted whose statement does not say it: the setting `default_compaction`.
+/// The `default_compaction` setting: the compaction options of tables that specify none.
 ///
 ///     UnifiedCompactionStrategy; scaling_parameters=T4, L8; target_sstable_size=2GiB
 package struct DefaultCompaction: Sendable, Equatable {
-    /// The option `compaction`, as tables keep it.
+    /// The `compaction` option, as tables store it.
     package let options: [String: String]
     let bloomFilterFalsePositiveChance: Double
 
-    /// - Throws: what CREATE TABLE would say of the same options.
+    /// - Throws: the error that CREATE TABLE would return for the same options.
     package init(_ text: String) throws(CQLError) {
         var map: [String: String] = [:]
         for (index, part) in text.split(separator: ";", omittingEmptySubsequences: false).enumerated() {

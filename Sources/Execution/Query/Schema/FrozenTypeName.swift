@@ -1,6 +1,6 @@
 internal import CQL
 
-/// The name of a type after `frozen<…>` has been spread over what it covers.
+/// A type name in which `frozen<…>` has been propagated to the nested types.
 struct FrozenTypeName {
     indirect enum Kind {
         case native(NativeTypeName)
@@ -31,7 +31,7 @@ struct FrozenTypeName {
         if case .native(let own) = kind { own == name } else { false }
     }
 
-    /// The type as error messages write it.
+    /// The type's text in error messages.
     var writtenText: String {
         let plain: String
         switch kind {
@@ -47,7 +47,7 @@ struct FrozenTypeName {
         return isFrozen ? "frozen<\(plain)>" : plain
     }
 
-    /// The same type frozen, and everything in it that can be.
+    /// This type with itself and all freezable nested types frozen.
     var frozen: FrozenTypeName {
         func inner(_ part: FrozenTypeName) -> FrozenTypeName { part.canBeFrozen ? part.frozen : part }
         switch kind {
@@ -61,10 +61,10 @@ struct FrozenTypeName {
 }
 
 extension TypeName {
-    /// The type as error messages write it.
+    /// The type's text in error messages.
     var writtenText: String { (try? checkingFrozen().writtenText) ?? "" }
 
-    /// - Throws: an invalid-request error for `frozen<>` around what is never anything else.
+    /// - Throws: an invalid-request error if `frozen<>` is applied to a type that cannot be frozen.
     func checkingFrozen() throws(CQLError) -> FrozenTypeName {
         switch self {
         case .native(let name): return FrozenTypeName(kind: .native(name), isFrozen: false)

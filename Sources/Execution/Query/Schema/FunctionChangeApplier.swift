@@ -93,7 +93,7 @@ struct FunctionChangeApplier {
         throw .invalid(message: "\(kind) keyspace '\(name)' is not user-modifiable")
     }
 
-    /// Makes the checks that functions and aggregates share.
+    /// Runs the checks common to creating functions and aggregates, and returns the keyspace.
     private func keyspace(
         creating kind: String, _ function: QualifiedName, orReplace: Bool, ifNotExists: Bool
     ) throws(CQLError) -> KeyspaceDefinition {
@@ -166,7 +166,7 @@ struct FunctionChangeApplier {
         return value
     }
 
-    /// Refuses a signature whose permissions cannot be read back from the metadata. That also bounds its parameters.
+    /// Rejects a signature whose permissions could not be read back from the metadata. This also bounds its parameters.
     private func checkResource(of function: FunctionDefinition, in keyspace: KeyspaceDefinition) throws(CQLError) {
         let resource: AccessResource = function.signature.resource(in: keyspace.name)
         let limit: Int = FunctionChangeApplier.maximumResourceByteCount

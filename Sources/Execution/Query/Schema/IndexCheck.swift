@@ -2,7 +2,7 @@ internal import CQL
 internal import DataModel
 internal import Storage
 
-/// Refuses an index whose class there is not, or whose options its class does not understand.
+/// Rejects an index whose class is unknown, or whose options are invalid for its class.
 struct IndexCheck {
     let index: IndexDefinition
     let column: ColumnDefinition
@@ -87,7 +87,7 @@ struct IndexCheck {
         }
     }
 
-    /// What is looked for: the column's type, or that of its elements.
+    /// Whether the indexed type is text. For a multi-cell collection that is the type of its elements or keys.
     private var isTextIndexed: Bool {
         if index.part == .entries { return false }
         let indexed: CQLType =

@@ -19,7 +19,7 @@ extension KeyspaceDefinition {
 
     func overloads(named name: String) -> [FunctionDefinition] { sortedFunctions.filter { $0.signature.name == name } }
 
-    /// What DROP FUNCTION or DROP AGGREGATE removes; nil if it does not exist.
+    /// Returns the target of DROP FUNCTION or DROP AGGREGATE, or nil if it does not exist.
     func target(of drop: DropFunctionStatement, isAggregate: Bool) throws(CQLError) -> FunctionDefinition? {
         let name: String = drop.function.name
         var found: [FunctionDefinition] = overloads(named: name)

@@ -1,12 +1,12 @@
 internal import CQL
 
-/// What a statement says after WITH, by name, and the readings of its values.
+/// The properties of a WITH clause by name, with typed accessors.
 ///
-/// The words of the errors are Cassandra's, which scripts compare.
+/// The error messages match Cassandra's, because scripts compare them.
 struct PropertyMap {
     private let values: [String: Property.Value]
 
-    /// - Throws: a syntax error when a name is there twice.
+    /// - Throws: a syntax error for a duplicate name.
     init(_ properties: [Property]) throws(CQLError) {
         var values: [String: Property.Value] = [:]
         for property in properties {
@@ -48,7 +48,7 @@ struct PropertyMap {
         return map
     }
 
-    /// The entries of a property as they were written; nil when it is absent or no map.
+    /// Returns a property's entries as they were written, or nil if it is absent or not a map.
     func entries(_ name: String) -> [Property.Entry]? {
         guard case .map(let entries)? = values[name] else { return nil }
         return entries

@@ -1,6 +1,6 @@
 internal import CQL
 
-/// The replication of a keyspace: checked, and in the form that is kept.
+/// A keyspace's replication options, validated and normalized for the schema.
 struct ReplicationOptions {
     private static let package = "org.apache.cassandra.locator."
     private static let factorName = "replication_factor"
@@ -14,16 +14,16 @@ struct ReplicationOptions {
 
     let strategy: Strategy
     private(set) var options: [String: String]
-    /// The datacenter that the statement has called by its alias.
+    /// The datacenter that the statement referred to by its alias.
     private var aliased: String?
 
     /// - Parameters:
-    ///   - map: what the statement says.
-    ///   - previous: the options until now, without the class; empty for a new keyspace.
+    ///   - map: the statement's replication map.
+    ///   - previous: the current options without the class, or empty for a new keyspace.
     init(
         _ map: [String: String], previous: [String: String], keyspace: String, context: SchemaContext
     ) throws(CQLError) {
-        // An empty map names no class, which only a new keyspace can be given.
+        // An empty map has no class. Only CREATE KEYSPACE can pass one here.
         guard let writtenName = map["class"] else {
             throw .configError(message: "Missing replication strategy class")
         }
@@ -44,17 +44,17 @@ struct ReplicationOptions {
         try check(keyspace: keyspace, dataCenters: context.dataCenters)
     }
 
-    /// What is kept: the full class name and the options.
+    /// The stored map: the full class name and the options.
     var map: [String: String] {
         options.merging(["class": ReplicationOptions.package + strategy.rawValue]) { _, name in name }
     }
 
-    /// How many replicas the options of a keyspace ask for, over all data centres.
+    /// Returns the total replication factor across all datacenters.
     static func replicaCount(_ replication: [String: String]) -> Int {
         replication.reduce(0) { sum, option in option.key == "class" ? sum : sum &+ (Int(option.value) ?? 0) }
     }
 
-    /// What people should know who ask for more replicas than there are nodes.
+    /// Returns warnings for a replication factor above the node count, and for the use of the datacenter alias.
     func warnings(keyspace: String, context: SchemaContext) -> [String] {
         if SystemKeyspaceNames.isSystem(keyspace) { return [] }
         var warnings: [String] = []
@@ -89,7 +89,7 @@ struct ReplicationOptions {
         return strategy
     }
 
-    /// Replaces the alias by the real name, so that the schema and drivers know only one.
+    /// Replaces the alias with the real name, so that the schema and drivers see only one name.
     private mutating func resolveAlias(_ context: SchemaContext) {
         guard !context.dataCenterAlias.isEmpty, context.dataCenters.count == 1,
             let name = context.dataCenters.keys.first,
@@ -106,9 +106,9 @@ struct ReplicationOptions {
         }
     }
 
-    /// Spreads `replication_factor` over the data centres that have no factor of their own.
+    /// Expands `replication_factor` to the datacenters that have no explicit factor.
     ///
-    /// Data centres that had a factor keep it, so that naming a factor for all does not quietly change them.
+    /// Datacenters that already had a factor keep it, so that a general factor does not silently change them.
     private mutating func completeTopology(previous: [String: String], context: SchemaContext) throws(CQLError) {
         let factorName: String = ReplicationOptions.factorName
         if options.isEmpty { options[factorName] = previous[factorName] ?? String(context.defaultReplicationFactor) }

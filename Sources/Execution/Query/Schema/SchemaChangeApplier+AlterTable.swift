@@ -61,7 +61,7 @@ extension SchemaChangeApplier {
             try checkAgainstDropped(declaration, type: type, table: table)
             let mask: MaskDefinition? = try definition(of: declaration.mask, for: name, type, in: keyspace)
             let kind: ColumnKind = declaration.isStatic ? .static : .regular
-            // The first release would show what was written before that time too.
+            // Older formats would also expose the cells written before the drop time.
             if context.formats >= .returningColumns,
                 let dropped = table.droppedColumns.first(where: { $0.name == name }), dropped.keepsLaterCells
             {
@@ -84,7 +84,7 @@ extension SchemaChangeApplier {
         return altered
     }
 
-    /// A column that comes back finds the cells of the one that was dropped, so it must be able to read them.
+    /// A re-added column sees the cells of the dropped one, so its type must be able to read them.
     private func checkAgainstDropped(
         _ declaration: ColumnDeclaration, type: CQLType, table: TableDefinition
     ) throws(CQLError) {
@@ -111,7 +111,7 @@ extension SchemaChangeApplier {
         let shown = "\(table.keyspace).\(table.name)"
         let cells: [ColumnDefinition] = columns.filter { $0.kind == .regular || $0.kind == .static }
         let hadCells: Bool = !table.regulars.isEmpty || !table.statics.isEmpty
-        // A table that has lost its last counter still is one; a table of keys alone has yet to become anything.
+        // A table that has dropped its last counter is still a counter table.
         let isCounter: Bool =
             table.isCounter || (!hadCells && table.droppedColumns.contains { $0.type == .counter })
         for column in cells {
@@ -126,7 +126,7 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// - Parameter timestamp: given by the statement; what was written later stays for a column that comes back.
+    /// - Parameter timestamp: the statement's USING TIMESTAMP. Later cells survive if the column is added again.
     private func dropping(
         _ names: [String], ifExists: Bool, at timestamp: Int64?, from table: TableDefinition
     ) throws(CQLError) -> TableDefinition {
@@ -148,7 +148,7 @@ extension SchemaChangeApplier {
             try CompactLayout.checkDropping(name, column.kind, from: table)
             try checkIndexes(of: column, "Cannot drop")
             columns.removeAll { $0.name == name }
-            // What an earlier drop has taken from the same cells stays gone.
+            // Cells that an earlier drop deleted stay deleted.
             let earlier: Int64 = dropped.first { $0.name == name && $0.id == column.id }?.droppedAt ?? .min
             dropped.removeAll { $0.name == name }
             dropped.append(
@@ -201,15 +201,15 @@ extension SchemaChangeApplier {
         return altered
     }
 
-    /// The keyspace and the name, quoted where CQL needs it.
+    /// Returns the qualified table name, quoted where CQL requires it.
     func shownName(_ table: TableDefinition) -> String {
         "\(CQLIdentifier.quotedIfNeeded(table.keyspace)).\(CQLIdentifier.quotedIfNeeded(table.name))"
     }
 }
 
 extension CQLType {
-    /// Whether a column of this type may take the name of a dropped one of type `previous`: values of the old type
-    /// make sense as values of the new one, and both keep them in cells of the same shape.
+    /// Returns whether a column of this type may reuse the name of a dropped column of type `previous`. The old values
+    /// must be valid in the new type, and both types must use the same cell layout.
     func canReadCells(of previous: CQLType) -> Bool {
         guard isMultiCell == previous.isMultiCell, cellByteCount == previous.cellByteCount else { return false }
         return canReadValues(of: previous)
@@ -239,7 +239,7 @@ extension CQLType {
         }
     }
 
-    /// The fixed size of a cell; as in vectors, since Cassandra counts `tinyint`, `smallint`, `date` and `time` as
-    /// sizes that vary.
+    /// The fixed size of a cell. It follows the rule for vector elements, because Cassandra treats `tinyint`,
+    /// `smallint`, `date` and `time` as variable-length.
     private var cellByteCount: Int? { vectorElementByteCount }
 }

@@ -3,9 +3,9 @@ internal import Cluster
 internal import Coordination
 internal import DataModel
 
-/// Conditions on columns: CHECK, wherever it stands, and DROP CHECK.
+/// Column constraints: CHECK in any statement, and DROP CHECK.
 extension SchemaChangeApplier {
-    /// ALTER TABLE … ALTER column. Without conditions those that there are go.
+    /// ALTER TABLE … ALTER column. Empty `declarations` remove the column's constraints.
     func checking(
         _ name: String, _ declarations: [CheckDeclaration], ifExists: Bool, in table: TableDefinition,
         of keyspace: KeyspaceDefinition
@@ -101,7 +101,7 @@ extension SchemaChangeApplier {
 }
 
 extension ColumnCheck {
-    /// As statements have it.
+    /// Returns the constraint as CQL text.
     func text(for column: ColumnDefinition) -> String {
         guard subject.isCompared else { return subject.rawValue }
         let type: CQLType = subject == .value ? column.type : subject == .regexp ? .text : .int

@@ -4,7 +4,7 @@ internal import Coordination
 internal import DataModel
 internal import Storage
 
-/// CREATE TABLE … LIKE: another table with the same columns and options, and nothing in it.
+/// CREATE TABLE … LIKE: creates an empty table with the same columns and options as another.
 extension SchemaChangeApplier {
     func copyTable(_ statement: CopyTableStatement) throws(CQLError) -> Outcome {
         let keyspaceName = try keyspaceName(of: statement.table)
@@ -39,7 +39,7 @@ extension SchemaChangeApplier {
             keyspace: keyspace, event: SchemaChange(.created, keyspace: keyspaceName, target: .table(name)))
     }
 
-    /// The columns of the new table, with indexes of their own if the statement wants any.
+    /// Returns the new table's columns, with new indexes if the statement copies indexes.
     private func copiedColumns(
         of source: TableDefinition, _ statement: CopyTableStatement, in keyspace: KeyspaceDefinition
     ) -> [ColumnDefinition] {

@@ -6,7 +6,7 @@ internal import Storage
 
 /// CREATE TABLE and DROP TABLE.
 extension SchemaChangeApplier {
-    /// What a statement says about a table's columns, before types are resolved, checked for contradictions.
+    /// The column and key declarations of a statement, checked for consistency but with unresolved types.
     private struct TableLayout {
         var declarations: [String: ColumnDeclaration] = [:]
         var key: PrimaryKeyDeclaration
@@ -72,17 +72,17 @@ extension SchemaChangeApplier {
     }
 
     func checkIsUnused(_ id: UUID) throws(CQLError) {
-        // Files are kept by the id, whatever the keyspace.
+        // Data files are stored by table ID, regardless of keyspace.
         if schema.keyspaces.values.contains(where: { $0.tables.values.contains { $0.id == id } }) {
             throw .configError(message: "The table id \(id) is already in use")
         }
     }
 
-    /// Gives the columns the ids that the options ask for, if they do.
+    /// Assigns the column IDs that the options specify, if any.
     ///
-    /// - Returns: the id of the next column.
+    /// - Returns: the next free column ID.
     private func number(_ columns: inout [ColumnDefinition], _ options: inout TableOptions) throws(CQLError) -> UInt16 {
-        // By name, as they were given their first ids.
+        // In name order, which is how their initial IDs were assigned.
         let places: [Int] = columns.indices.filter { columns[$0].id != 0 }.sorted { columns[$0].id < columns[$1].id }
         guard let wanted = options.extensions.removeValue(forKey: ColumnNumbers.extensionName) else {
             return UInt16(clamping: places.count + 1)
@@ -109,12 +109,12 @@ extension SchemaChangeApplier {
             keyspace: keyspace, event: SchemaChange(.dropped, keyspace: keyspaceName, target: .table(name)))
     }
 
-    /// The most columns with cells that a table can have in its life, since their ids have 16 bits.
+    /// The maximum number of non-key columns over a table's lifetime, because column IDs have 16 bits.
     static let maximumColumnID = Int(UInt16.max) - 1
 
     func checkTableName(_ name: String, keyspace: String) throws(CQLError) {
         guard SchemaNames.isValidName(name, upTo: SchemaNames.maximumTableNameLength) else {
-            // Cassandra says 48 as well, and takes names that are longer.
+            // Cassandra's message also says 48, although it accepts longer names.
             throw .configError(
                 message: "\(keyspace).\(name): Table name must not be empty, more than "
                     + "\(SchemaNames.maximumNameLength) characters long, or contain "
@@ -122,7 +122,7 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// Refuses non-frozen user-defined types with parts of several cells, which one column cannot hold.
+    /// Rejects a non-frozen user-defined type with multi-cell fields, which one column cannot store.
     func checkNesting(_ type: CQLType, suffix: String = "") throws(CQLError) {
         guard case .userDefined(let userType, true) = type else { return }
         if userType.fieldTypes.contains(where: \.isMultiCell) {
@@ -237,7 +237,7 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// Types in messages carry their keyspace.
+    /// User-defined types in messages include their keyspace.
     private func shown(_ type: CQLType) -> String {
         if case .userDefined(let userType, _) = type { return "\"\(userType.keyspace).\(userType.name)\"" }
         return type.cqlName

@@ -51,7 +51,7 @@ extension SchemaChangeApplier {
             let table = keyspace.visibleTables.first(where: { $0.index(named: name) != nil })
         else {
             if statement.ifExists { return noChange(keyspaceName) }
-            // The second quote behind the sentence is Cassandra's.
+            // The stray trailing quote is in Cassandra's message too.
             throw .invalid(message: "Index '\(keyspaceName).\(name)' doesn't exist'")
         }
         let columns: [ColumnDefinition] = table.columns.map { column in
@@ -64,7 +64,7 @@ extension SchemaChangeApplier {
             keyspace: keyspace, event: SchemaChange(.updated, keyspace: keyspaceName, target: .table(table.name)))
     }
 
-    /// For the files of an index: no other has had it.
+    /// A new, unique ID for an index's files.
     var newIndexID: UInt64 { context.newTableID.high ^ context.newTableID.low }
 
     private func checkFormats(for index: IndexDefinition) throws(CQLError) {
@@ -77,7 +77,7 @@ extension SchemaChangeApplier {
                 + "formats \(context.formats), and \(kind.lowercased()) need \(needed)")
     }
 
-    /// What the statement says of the index besides its target; no class for a plain one.
+    /// Returns the class and options of the index. A legacy secondary index has no class.
     private func classAndOptions(
         of statement: CreateIndexStatement
     ) throws(CQLError) -> (className: String?, options: [String: String]) {
@@ -127,7 +127,7 @@ extension SchemaChangeApplier {
         return first
     }
 
-    /// Refuses to index what has no order, or no parts of that kind.
+    /// Rejects an index target whose type has no order, or lacks the requested part.
     private static func check(
         _ column: ColumnDefinition, _ part: IndexDefinition.Part, of table: TableDefinition
     ) throws(CQLError) {
@@ -162,7 +162,7 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// Refuses to change a column on which indexes stand.
+    /// Rejects a change to a column that has indexes.
     func checkIndexes(of column: ColumnDefinition, _ change: String) throws(CQLError) {
         if column.indexes.isEmpty { return }
         let names: String = column.indexes.map(\.name).sorted().joined(separator: ", ")
@@ -176,7 +176,7 @@ extension CQLType {
 }
 
 extension IndexDefinition {
-    /// Whether another index is this one in all but its name.
+    /// Returns whether another index differs from this one only in name.
     fileprivate func isSame(as other: IndexDefinition) -> Bool {
         part == other.part && className == other.className && options == other.options
     }

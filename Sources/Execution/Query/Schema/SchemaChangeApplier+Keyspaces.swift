@@ -34,7 +34,7 @@ extension SchemaChangeApplier {
             throw .unauthorized(message: "\(name) keyspace is not user-modifiable.")
         }
         if name == SystemKeyspaceNames.auth {
-            // What everybody was told to do for years, and does in scripts.
+            // Warn instead of failing: altering it has long been recommended for Cassandra, so scripts do it.
             var outcome: Outcome = noChange(name)
             outcome.warnings = [
                 "The replication of system_auth cannot be changed: roles are stored on every node"
@@ -65,7 +65,7 @@ extension SchemaChangeApplier {
         return outcome
     }
 
-    /// What people should know who let nodes own data that they do not have; nil when nobody does.
+    /// Returns a warning if the change makes nodes replicas for data that they do not have, otherwise nil.
     private static func repairWarning(from before: [String: String], to after: [String: String]) -> String? {
         let hasMore: Bool =
             ReplicationOptions.replicaCount(before) < ReplicationOptions.replicaCount(after)
@@ -90,7 +90,7 @@ extension SchemaChangeApplier {
         return Outcome(keyspace: nil, event: SchemaChange(.dropped, keyspace: name))
     }
 
-    /// The map that was written; nil when none was.
+    /// Returns the statement's replication map, or nil if it has none.
     private func replication(in properties: PropertyMap) throws(CQLError) -> [String: String]? {
         try properties.checkNames(SchemaChangeApplier.properties)
         guard let map = try properties.map("replication") else { return nil }

@@ -3,9 +3,9 @@ internal import Cluster
 internal import Coordination
 internal import DataModel
 
-/// Masks of columns: MASKED WITH, wherever it stands, and DROP MASKED.
+/// Column masks: MASKED WITH in any statement, and DROP MASKED.
 extension SchemaChangeApplier {
-    /// ALTER TABLE … ALTER column. Without a mask the one that there is goes.
+    /// ALTER TABLE … ALTER column. A nil mask removes the column's mask.
     func masking(
         _ name: String, with mask: ColumnMask?, ifExists: Bool, in table: TableDefinition,
         of keyspace: KeyspaceDefinition
@@ -19,7 +19,7 @@ extension SchemaChangeApplier {
         return table.replacingColumns(columns)
     }
 
-    /// Gives the columns of a new table the masks that they are declared with.
+    /// Applies the declared masks to the columns of a new table.
     func mask(
         _ columns: inout [ColumnDefinition], as declarations: [ColumnDeclaration], in keyspace: KeyspaceDefinition
     ) throws(CQLError) {
@@ -30,7 +30,7 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// What a mask as written comes to for a column of a type.
+    /// Resolves a declared mask for a column of the given type.
     func definition(
         of mask: ColumnMask?, for column: String, _ type: CQLType, in keyspace: KeyspaceDefinition,
         table: String? = nil
@@ -41,7 +41,7 @@ extension SchemaChangeApplier {
         var terms: [Term] = []
         if case .function(let function, let arguments) = mask { (name, terms) = (function, arguments) }
         let shown: String = "\(name.shown)(\(terms.map(\.cqlText).joined(separator: ", ")))"
-        // The words that Cassandra has for the column's own value.
+        // Cassandra's error messages show the column's value as its type's class name.
         let value = FunctionArgument(text: type.marshalClassName, type: type)
         let arguments: [FunctionArgument] = [value] + terms.map { FunctionArgument($0) }
         let resolver: FunctionResolver = FunctionResolver(FunctionCatalog().following(schema))
@@ -77,7 +77,7 @@ extension SchemaChangeApplier {
         let constants: [[UInt8]?] = try values(of: terms, for: function, in: keyspace)
         if let user = function.user { return MaskDefinition(calling: user.definition.signature, arguments: constants) }
         let definition: MaskDefinition = MaskDefinition(kind, arguments: constants)
-        // Tried once, so that no reader finds out what is wrong with its arguments.
+        // Call it once now, so that invalid arguments fail this statement instead of later reads.
         _ = try MaskingFunctions.function(of: definition, for: type)
             .call([[]], Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil))
         return definition
@@ -91,7 +91,7 @@ extension SchemaChangeApplier {
                 + "formats \(context.formats), and masks need \(Formats.columnMasks)")
     }
 
-    /// The values of the arguments behind the column's own.
+    /// Evaluates the arguments that follow the column's value.
     private func values(
         of terms: [Term], for function: ScalarFunction, in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> [[UInt8]?] {
@@ -112,7 +112,7 @@ extension SchemaChangeApplier {
         return values
     }
 
-    /// Terms are bound for a table, which constants do not look at.
+    /// A placeholder: binding a term requires a table, although constants do not use it.
     static let tableOfMasks = CompiledTable(
         SchemaKeyspaceTables.columnMasks, replicas: ReplicaCounts(replication: [:], localDatacenter: ""),
         replication: [:], isComputed: true)

@@ -146,7 +146,7 @@ extension SchemaChangeApplier {
         return altered
     }
 
-    /// A column that holds the type in several cells cannot hold a field that wants several itself.
+    /// Rejects a new multi-cell field if a column uses the type non-frozen.
     private func checkMultiCellUse(
         of type: UserDefinedType, adding fieldType: CQLType, in keyspace: KeyspaceDefinition
     ) throws(CQLError) {

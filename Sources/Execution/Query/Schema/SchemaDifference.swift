@@ -1,10 +1,10 @@
 package import CQL
 package import DataModel
 
-/// What storage has to make and remove, and what clients are told, when one schema gives way to another.
+/// The tables that storage must create, alter and drop, and the events for clients, when the schema changes.
 ///
-/// A pure value. It is computed on every node alike, whether the change was made there or came from another node, and
-/// also when several changes came at once because the node was away.
+/// A pure value. Every node computes it the same way, whether the change was local or remote, and also when a node that
+/// was down receives several changes at once.
 package struct SchemaDifference: Equatable, Sendable {
     package private(set) var createdTables: [TableDefinition] = []
     package private(set) var alteredTables: [TableDefinition] = []

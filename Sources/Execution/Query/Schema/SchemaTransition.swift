@@ -2,9 +2,9 @@ package import CQL
 internal import Cluster
 package import DataModel
 
-/// What a statement makes of a schema: the next schema, and what follows from the difference.
+/// The effect of a statement on a schema: the new schema and its differences from the old one.
 ///
-/// A pure value: whoever applied the statement stores the schema, makes and removes tables, tells clients.
+/// A pure value: the caller stores the schema, creates and drops tables, and notifies clients.
 ///
 ///     statement, schema, context ──▶ SchemaTransition ──▶ metadata log, storage, events
 package struct SchemaTransition: Equatable, Sendable {
@@ -13,11 +13,11 @@ package struct SchemaTransition: Equatable, Sendable {
         package let after: TableDefinition
     }
 
-    /// The next schema; the one that was given when nothing changes.
+    /// The new schema. It equals the old one if nothing changes.
     package let schema: Schema
-    /// What clients are told; nil when nothing changes, and then the result is void.
+    /// The event for clients. Nil if nothing changes, in which case the result is void.
     package let event: SchemaChange?
-    /// Sentences for the client that gave the statement.
+    /// Warnings for the client that issued the statement.
     package let warnings: [String]
     package let createdTables: [TableDefinition]
     package let alteredTables: [AlteredTable]
@@ -34,9 +34,9 @@ package struct SchemaTransition: Equatable, Sendable {
             }
     }
 
-    /// Applies a statement that changes keyspaces, tables, types or functions; nil for every other statement.
+    /// Applies a statement that changes keyspaces, tables, types or functions. Returns nil for any other statement.
     ///
-    /// - Throws: the error for the client, with Cassandra's code and words.
+    /// - Throws: the error for the client, with Cassandra's code and message.
     package static func applying(
         _ statement: Statement, to schema: Schema, context: SchemaContext
     ) throws(CQLError) -> SchemaTransition? {
@@ -99,10 +99,10 @@ package struct SchemaTransition: Equatable, Sendable {
     }
 }
 
-/// Computes what a statement makes of the one keyspace that it concerns.
+/// Applies a schema statement to the one keyspace that it affects.
 struct SchemaChangeApplier {
     struct Outcome {
-        /// The keyspace afterwards; nil when it is dropped or was never there.
+        /// The keyspace after the statement, or nil if it was dropped or does not exist.
         var keyspace: KeyspaceDefinition?
         var event: SchemaChange
         var warnings: [String] = []
@@ -111,19 +111,19 @@ struct SchemaChangeApplier {
     let schema: Schema
     let context: SchemaContext
 
-    /// The keyspace that a name means.
+    /// Returns the name's keyspace, which defaults to the session's.
     func keyspaceName(of name: QualifiedName) throws(CQLError) -> String {
         if let keyspace = name.keyspace ?? context.keyspace { return keyspace }
         throw .invalid(
             message: "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename")
     }
 
-    /// The outcome that leaves everything as it is.
+    /// Returns an outcome that changes nothing.
     func noChange(_ keyspace: String) -> Outcome {
         Outcome(keyspace: schema.keyspaces[keyspace], event: SchemaChange(.updated, keyspace: keyspace))
     }
 
-    /// Refuses to change what the server made. `resource` and `permission` are the words of the refusal.
+    /// Rejects a change to a system keyspace. `resource` and `permission` appear in the error message.
     func checkIsChangeable(_ keyspace: String, permission: String, resource: String) throws(CQLError) {
         if context.canChangeSystemKeyspaces { return }
         if SystemKeyspaceNames.isLocal(keyspace) {

@@ -23,7 +23,7 @@ enum SpeculativeRetryText {
         }
     }
 
-    /// The policy in the spelling that is kept and shown: `99.0PERCENTILE` becomes `99p`.
+    /// Returns the canonical spelling of a policy: `99.0PERCENTILE` becomes `99p`.
     static func normalized(_ text: String) throws(CQLError) -> String {
         let upper: String = text.uppercased()
         if upper == "ALWAYS" { return "ALWAYS" }
@@ -45,7 +45,7 @@ enum SpeculativeRetryText {
         return "\(upper.prefix(3))(\(percentile.text),\(fixed.text))"
     }
 
-    /// A percentile or a time; nil when the text has the form of neither.
+    /// Parses a percentile or a fixed delay. Returns nil if the text is neither.
     private static func single(_ text: String) throws(CQLError) -> Policy? {
         let lower: String = text.lowercased()
         for suffix in ["percentile", "ms", "p"] where lower.hasSuffix(suffix) {

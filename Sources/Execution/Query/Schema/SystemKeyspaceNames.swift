@@ -1,6 +1,6 @@
 import Cluster
 
-/// The keyspaces that the server makes by itself, and who may change them.
+/// The names and kinds of the system keyspaces.
 package enum SystemKeyspaceNames {
     package static let system = "system"
     package static let schema = "system_schema"
@@ -13,10 +13,10 @@ package enum SystemKeyspaceNames {
     private static let local: Set<String> = SchemaNames.localKeyspaces
     private static let replicated: Set<String> = ClusterMetadata.ownKeyspaces
 
-    /// Whether each node has a keyspace of its own of this name, which no statement changes.
+    /// Returns whether the keyspace is node-local. No statement can change such a keyspace.
     package static func isLocal(_ keyspace: String) -> Bool { local.contains(keyspace.lowercased()) }
 
-    /// Whether the keyspace is made by the server but replicated like those of users.
+    /// Returns whether it is a system keyspace that is replicated like a user keyspace.
     package static func isReplicated(_ keyspace: String) -> Bool { replicated.contains(keyspace.lowercased()) }
 
     package static func isSystem(_ keyspace: String) -> Bool { isLocal(keyspace) || isReplicated(keyspace) }

@@ -1,9 +1,9 @@
 package import DataModel
 
-/// Which tables of a keyspace came, went and changed, each in ascending order of name.
+/// The created, altered and dropped tables of a keyspace, each sorted by name.
 ///
-/// A table is the same table as long as it keeps its id: one that is dropped and made again is another. Tables that
-/// stay as they are cost one look each.
+/// Tables are identified by ID, so a dropped and recreated table is a different table. An unchanged table costs one
+/// comparison.
 package struct TableDifference: Sendable {
     package private(set) var created: [TableDefinition] = []
     package private(set) var altered: [(before: TableDefinition, after: TableDefinition)] = []

@@ -12,15 +12,15 @@ extension TableOptions {
         "min_index_interval", "read_repair", "speculative_retry", "tombstone_gc", "transactional_mode",
     ]
 
-    /// Twenty years in seconds; a longer time to live would reach past the last expiry that a cell can hold.
+    /// Twenty years in seconds. A longer TTL would exceed the latest expiration time that a cell can store.
     static let maximumTimeToLive: Int32 = 20 * 365 * 24 * 60 * 60
-    /// What the largest filter that is ever made achieves.
+    /// The false positive chance of the largest Bloom filter that is ever built.
     private static let minimumFalsePositiveChance = 6.71e-5
     private static let memtables: Set<String> = ["default", "skiplist", "trie"]
 
-    /// These options with those of the statement in their place.
+    /// Returns these options, overridden by the statement's properties.
     ///
-    /// - Parameter isNew: whether the table is being made; its filter's chance then follows from its compaction.
+    /// - Parameter isNew: whether the table is new, so that its compaction sets the default Bloom filter chance.
     func applying(_ properties: PropertyMap, isNew: Bool) throws(CQLError) -> TableOptions {
         var options: TableOptions = self
         try options.setMaps(properties, isNew: isNew)

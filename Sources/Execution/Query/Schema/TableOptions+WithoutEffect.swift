@@ -1,9 +1,9 @@
 internal import DataModel
 internal import Storage
 
-/// The options that are stored for compatibility with Cassandra, but change nothing.
+/// The options that are stored for compatibility with Cassandra but have no effect.
 extension TableOptions {
-    /// A warning that names those of them that were changed to a value other than the default; nil when none was.
+    /// Returns a warning that names the options changed to a non-default value, or nil if there are none.
     func warningOnOptionsWithoutEffect(since before: TableOptions) -> String? {
         let (old, standard): ([String: String], [String: String]) = (before.withoutEffect, TableOptions().withoutEffect)
         let names: [String] = withoutEffect.filter { $0.value != old[$0.key] && $0.value != standard[$0.key] }.keys

@@ -1,11 +1,11 @@
 internal import CQL
 
-/// Checks the map of `tombstone_gc`.
+/// Validates the `tombstone_gc` option.
 enum TombstoneGCOptions {
     private static let modes: [String] = ["timeout", "repair", "immediate", "disabled"]
     private static let delay = "propagation_delay_in_seconds"
 
-    /// The map with its mode in small letters.
+    /// Validates the map and returns it with its mode in lowercase.
     static func normalized(_ map: [String: String]) throws(CQLError) -> [String: String] {
         var options: [String: String] = [:]
         for (key, value) in map.sorted(by: { $0.key < $1.key }) {

@@ -1,12 +1,12 @@
 package import CQL
 package import DataModel
 
-/// Finds out which type a name in a statement means, within one keyspace.
+/// Resolves type names within one keyspace.
 ///
-/// Only the outermost type may be multi-cell: tuples freeze what is in them, collections demand that it is frozen.
+/// Only the outermost type may be multi-cell. Tuples freeze their fields, and collections require frozen elements.
 package struct TypeResolver {
-    /// How many types a type may have written out. User-defined types that use each other twice double with every
-    /// level; without a limit a few statements could fill the memory.
+    /// The maximum number of types in a fully expanded type. A user-defined type that uses another one twice doubles in
+    /// size at each level, so without a limit a few statements could exhaust the memory.
     package static let maximumPartCount = 10_000
 
     private let keyspace: String
@@ -22,7 +22,7 @@ package struct TypeResolver {
         self.types = types
     }
 
-    /// The type that a name means among the user-defined `types` of a keyspace.
+    /// Resolves a name against the user-defined `types` of a keyspace.
     package static func resolve(
         _ name: TypeName, keyspace: String, types: [String: UserDefinedType]
     ) throws(CQLError) -> CQLType {
@@ -31,7 +31,7 @@ package struct TypeResolver {
 
     package static func native(_ name: NativeTypeName) -> CQLType { CQLType.scalar(named: name.rawValue) ?? .text }
 
-    /// - Throws: an invalid-request error with Cassandra's words.
+    /// - Throws: an invalid-request error with Cassandra's message.
     package func resolve(_ name: TypeName) throws(CQLError) -> CQLType {
         let type = try resolve(try name.checkingFrozen())
         guard type.partCount(upTo: TypeResolver.maximumPartCount) < TypeResolver.maximumPartCount else {
@@ -40,7 +40,7 @@ package struct TypeResolver {
         return type
     }
 
-    /// The type whose marks of frozenness have been checked and spread.
+    /// Resolves a name whose `frozen` modifiers have been validated and propagated.
     private func resolve(_ name: FrozenTypeName) throws(CQLError) -> CQLType {
         switch name.kind {
         case .native(let native): return TypeResolver.native(native)

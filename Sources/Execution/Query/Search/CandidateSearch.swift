@@ -6,14 +6,14 @@ import Environment
 import Primitives
 import Storage
 
-/// What rankings by vector and by text have in common: how they ask replicas for candidates.
+/// Requests candidate rows from replicas, for both vector and text rankings.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to its event loop.
 struct CandidateSearch: @unchecked Sendable {
-    /// Up to how many rows of another condition are read without a look at the index that ranks.
+    /// If another restriction matches at most this many rows, they are all read without searching the ranking index.
     private static let exactCount: Int = 2_000
 
-    /// A part of the ring, and who has it; nil for this node alone.
+    /// A token range and its replicas, which are nil if only this node serves it.
     private typealias Part = (command: ReadCommand, replicas: ReplicaPlan?)
 
     let reader: ShardReader
@@ -21,14 +21,14 @@ struct CandidateSearch: @unchecked Sendable {
     let plan: SelectPlan
     let context: RequestContext
 
-    /// Reads all rows that a condition admits, if they are few; whether it has.
+    /// Reads all rows that match a restriction, if there are few. Returns whether it did.
     func readIfFew(_ choice: IndexChoice, _ whole: [ReadCommand], purpose: String) async throws -> Bool {
         if choice.findsNothing { return true }
         var commands: [ReadCommand] = []
         var count: Int = 0
         var left: ArraySlice<Part> = try parts(of: whole)[...]
         while !left.isEmpty {
-            // The first part alone often shows that they are too many.
+            // The first part alone often shows that there are too many.
             let some: ArraySlice<Part> = left.prefix(left.startIndex == 0 ? 1 : ReadWindow.maximumCount)
             left = left.dropFirst(some.count)
             let searches: [LoopWork<IndexAnswer, any Error>] = some.map { (part: Part) in
@@ -53,8 +53,8 @@ struct CandidateSearch: @unchecked Sendable {
         if !commands.isEmpty { try await reader.read(commands, endsInside: false, read, plan, context) }
     }
 
-    /// Searches what a command reads: all of it at once, or part by part where a node does not answer. The first part
-    /// that cannot be searched ends it.
+    /// Searches a command's range in one round, or part by part if a node does not respond. Stops at the first part
+    /// that cannot be searched.
     func answers(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
         var search: IndexCommand = wanted
         search.deadlineNanoseconds = read.deadline.nanoseconds

@@ -6,15 +6,15 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads the rows with the highest BM25 scores, among those that all conditions admit.
+/// Reads the rows with the highest BM25 scores among those that match all restrictions.
 ///
-///     the best entries of the index ─▶ their rows, scored by the text that they have now ─▶ more entries, until enough rows
+///     best index entries ─▶ their rows, scored by their current text ─▶ more entries, until enough rows
 ///     rank no lower than the last entry
 ///
-/// The result is exact. The current text of any row is an entry on a replica that was asked, so a row that was not read ranks
-/// below the last entry.
+/// The result is exact. The current text of any row is indexed on one of the queried replicas, so a row that was not
+/// read ranks below the last entry.
 struct RankedReading {
-    /// How many entries are looked at before all rows with some term are read.
+    /// The maximum number of index entries before falling back to reading all rows that have a query term.
     private static var largestCount: Int { internalLimit(20_000, small: 50) }
 
     let search: CandidateSearch
@@ -42,7 +42,7 @@ struct RankedReading {
             while let command = rest.first, try await readBest(wanted, of: command, clauses) { rest.removeFirst() }
             if rest.isEmpty { return }
         } catch is PlacementMoved {
-            // The reading below follows the new placement by itself.
+            // The fallback read below uses the new placement.
         }
         search.context.trace?.add("Scoring all rows that have a term")
         read.run.forgetKept()
@@ -52,7 +52,7 @@ struct RankedReading {
         try await IndexedReading(search.reader, read, plan, all, search.context).run()
     }
 
-    /// False if the index cannot be searched, or if it takes too many entries.
+    /// Returns false if the index cannot be searched, or if too many entries are needed.
     private func readBest(_ wanted: Int, of whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
         let run: SelectRun = search.read.run
         var count: Int = indexAppliesAllFilters ? wanted : 2 * wanted + internalLimit(40, small: 0)

@@ -7,9 +7,9 @@ import Primitives
 import Storage
 
 extension ReadProxy {
-    /// The statistics of the whole table for each search, whatever part of the table the statement reads.
+    /// Returns table-wide statistics for each search, regardless of which part of the table the statement reads.
     ///
-    /// All together wait for half of the remaining time at most, so that a silent replica leaves time for the read.
+    /// Together they wait for at most half of the remaining time, so an unresponsive replica leaves time to read.
     func statistics(
         of searches: [(index: CompiledIndex, terms: [[UInt8]])], _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
@@ -32,7 +32,7 @@ extension ReadProxy {
 
     private func ranges(of table: CompiledTable) throws -> [ReplicatedTokens] {
         try placed([ReadCommand(partitions: .all)], of: table).map { (part: PlacedRead) in
-            // Each part starts after a token and ends with one, and no key has the smallest.
+            // Each part excludes its start token and includes its end token. No key has the minimum token.
             let (after, last): (Token, Token) = (part.command.partitions.start.token, part.command.partitions.end.token)
             return ((after == .minimum ? after : min(last, Token(ordinal: after.ordinal &+ 1)))...last, part.plan)
         }

@@ -2,12 +2,12 @@ import DataModel
 import Primitives
 import Storage
 
-/// What a run of a top-k query sorts its rows by.
+/// The sort criterion of a top-k query.
 enum RowRanking: Sendable {
     case nearest(NearVector, CompiledColumn)
     case best(TextScorer)
 
-    /// The bytes of a distance or score at the start of an order.
+    /// The size of the distance or score at the start of a sort key.
     static let measureByteCount: Int = 4
 
     var column: CompiledColumn {
@@ -17,11 +17,11 @@ enum RowRanking: Sendable {
         }
     }
 
-    /// Bytes that are less for a better value; nil for a value that is not returned.
+    /// Returns a sort key that is lower for a better value, or nil for a value that is not returned.
     func measure(_ value: [UInt8]) -> [UInt8]? {
         switch self {
         case .nearest(let vector, _):
-            // An invalid vector can be older than the index.
+            // An invalid vector may have been written before the index existed.
             let distance: Float = value.withUnsafeBytes { vector.distance(to: $0) }
             return distance.isFinite || NearVector(value, vector.similarity) != nil ? NearVector.order(distance) : nil
         case .best(let scorer):
@@ -31,12 +31,12 @@ enum RowRanking: Sendable {
     }
 }
 
-/// The kept rows of a top-k query. With a text ranking, each order ends with the place of its row, which breaks ties.
+/// The buffered rows of a top-k query. With a text ranking, each sort key ends with the row's key, which breaks ties.
 extension SelectRun {
     /// The constant of reciprocal rank fusion (Cormack, Clarke and Büttcher, 2009).
     private static let fusionConstant: Double = 60
 
-    /// The order of the current row; nil if the row is not returned.
+    /// Returns the sort key of the current row, or nil if the row is not returned.
     func order(by ranking: RowRanking) throws -> [UInt8]? {
         guard let value = try position.array(ranking.column), let measure = ranking.measure(value) else { return nil }
         guard plan.best != nil else { return measure }
@@ -46,19 +46,19 @@ extension SelectRun {
         return measure + IndexPlace(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering).bytes
     }
 
-    /// How many kept rows are at most this far from the query vector.
+    /// Returns how many buffered rows are within this distance of the query vector.
     func keptRowCount(within distance: Float) -> Int {
         let bound: [UInt8] = NearVector.order(distance)
         return sorted.count { !bound.lexicographicallyPrecedes($0.order.prefix(RowRanking.measureByteCount)) }
     }
 
-    /// How many kept rows rank no lower than an entry of an index.
+    /// Returns how many buffered rows rank no lower than an index entry.
     func keptRowCount(upTo entry: RankedPlace) -> Int {
         let bound: [UInt8] = NearVector.order(-entry.score) + entry.place
         return sorted.count { !ByteOrder.precedes(bound, $0.order) }
     }
 
-    /// Orders the kept rows of both runs by the sum of 1 / (60 + rank), and keeps the first `limit`.
+    /// Orders the buffered rows of both runs by the sum of 1 / (60 + rank), and keeps the first `limit`.
     func fuse(with other: SelectRun, limit: Int) {
         var fused: [[UInt8]: (score: Double, bytes: [UInt8])] = [:]
         for run in [self, other] {

@@ -15,7 +15,7 @@ package struct TextCalls: Sendable {
 
 /// The functions whose first argument is a column with a full-text index.
 extension SelectorCompiler {
-    /// Nil for another function.
+    /// Returns nil for any other function.
     mutating func textCall(_ name: QualifiedName, _ arguments: [Selector]) throws(CQLError) -> CompiledItem? {
         guard name.keyspace == nil || name.keyspace == "system", ["bm25", "snippets"].contains(name.name) else {
             return nil
@@ -89,7 +89,7 @@ extension ScalarFunction {
         return size
     }
 
-    /// `sai_analyze(text, analyzer)`: the terms that an analyzer makes of a text.
+    /// `sai_analyze(text, analyzer)`: the terms that an analyzer produces from a text.
     static let analyze: ScalarFunction = ScalarFunction(
         "system.sai_analyze", [.text, .text], returns: .list(.text, isMultiCell: false)
     ) { arguments, bindings throws(CQLError) in

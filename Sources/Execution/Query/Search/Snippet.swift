@@ -3,23 +3,23 @@ import Storage
 
 /// A passage of a text with the matches of a search in it. All offsets count code points.
 struct Snippet: Equatable {
-    /// An occurrence of a term that is sought.
+    /// An occurrence of a query term.
     private struct Hit: Hashable {
         let range: Range<Int>
-        /// The same for a term that several queries have.
+        /// The term's number. A term that occurs in several queries has one number.
         let term: Int
     }
 
     /// `(text, offset, [(start, end)])`.
     static let listType: CQLType = .list(
         .tuple([.text, .int, .list(.tuple([.int, .int]), isMultiCell: false)]), isMultiCell: false)
-    /// Later occurrences are ignored.
+    /// Occurrences beyond this count are ignored.
     private static let mostHitCount: Int = 100_000
 
     let text: [UInt8]
-    /// Where the passage starts in the whole text.
+    /// The start of the passage in the full text.
     let offset: Int
-    /// In the passage, ascending and apart.
+    /// Ranges within the passage, ascending and disjoint.
     let matches: [Range<Int>]
 
     var value: [UInt8] {
@@ -31,7 +31,7 @@ struct Snippet: Equatable {
     /// Up to `count` passages of at most `length` code points, in the order of the text. Those with the most distinct terms
     /// are chosen first.
     static func find(in text: [UInt8], _ queries: [TextQuery], count: Int, length: Int) -> [Snippet] {
-        // Where each code point starts, and the end.
+        // The byte offset of each code point, followed by the end offset.
         let starts: [Int32] =
             text.indices.lazy.filter { text[$0] & 0xC0 != 0x80 }.map { Int32($0) } + [Int32(text.count)]
         let hits: [Hit] = Snippet.hits(in: text, queries, starts)
@@ -53,7 +53,7 @@ struct Snippet: Equatable {
         }
     }
 
-    /// By their starts; none is empty.
+    /// Returns the non-empty hits, sorted by start.
     private static func hits(in text: [UInt8], _ queries: [TextQuery], _ starts: [Int32]) -> [Hit] {
         func index(of offset: Int) -> Int {
             var (low, high): (Int, Int) = (0, starts.count - 1)
@@ -79,7 +79,7 @@ struct Snippet: Equatable {
         return hits.sorted { $0.range.lowerBound < $1.range.lowerBound }
     }
 
-    /// The span of the neighbouring hits that fit in `length` and have the most distinct terms, and then the most hits.
+    /// Returns the span of adjacent hits that fits in `length` and has the most distinct terms, then the most hits.
     private static func densest(of hits: [Hit], length: Int, apartFrom passages: [Range<Int>]) -> Range<Int> {
         var counts: [Int: Int] = [:]
         var best: (termCount: Int, hits: Range<Int>) = (0, 0..<1)
@@ -99,7 +99,7 @@ struct Snippet: Equatable {
         return start..<min(start + length, hits[best.hits].map(\.range.upperBound).max() ?? start + 1)
     }
 
-    /// Adds context on both sides, and leaves out a word at either end that would be cut.
+    /// Adds context on both sides, omitting any partial word at either end.
     private static func widened(
         _ core: Range<Int>, to length: Int, within room: Range<Int>, isSpace: (Int) -> Bool
     ) -> Range<Int> {

@@ -3,7 +3,7 @@ import DataModel
 import Storage
 import Synchronization
 
-/// What the text searches of one SELECT need for each row: their analysed queries, and the statistics of the table.
+/// The per-statement state of a SELECT's text searches: their analyzed queries and the table's statistics.
 final class StatementTexts: Sendable {
     private struct Key: Hashable {
         let index: UInt64
@@ -12,7 +12,7 @@ final class StatementTexts: Sendable {
 
     /// One for each distinct query by which the statement scores or ranks.
     let scorers: [TextScorer]
-    /// That of ORDER BY.
+    /// The scorer of ORDER BY.
     let ranking: TextScorer?
     private let scorersByKey: [Key: TextScorer]
     /// The queries of the WHERE and ORDER BY clauses.
@@ -73,7 +73,7 @@ final class TextScorer: Sendable {
         state.withLock { $0 = State(scoring: BM25(query, statistics), isApproximate: statistics.isPartial) }
     }
 
-    /// Zero exactly if the text has none of the query's terms.
+    /// Returns zero if and only if the text has none of the query's terms.
     func score(_ text: [UInt8]) -> Float {
         if let last = state.withLock({ $0.last }), last.text == text { return last.score }
         let found: (counts: [Int], length: Int) = query.frequencies(in: text)

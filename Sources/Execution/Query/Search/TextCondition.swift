@@ -23,7 +23,7 @@ package struct TextCondition: Sendable {
         try TextQuery.of(try text(bindings), mode, analyzers, column: index.column.name)
     }
 
-    /// - Parameter feature: what the statement has used, as its error shows it.
+    /// - Parameter feature: the name of the feature that needs the index, for the error message.
     static func missingIndex(_ feature: String, _ column: CompiledColumn) -> CQLError {
         if let failure = column.textIndexFailure { return failure }
         return .invalid(

@@ -2,8 +2,7 @@ import CQL
 import DataModel
 import Storage
 
-/// Refuses a full-text index on a column that cannot have one, or with invalid analyzers, and texts that are too long
-/// for their index.
+/// Validates full-text indexes: the column's type, the analyzers, and the length of indexed texts.
 enum TextIndexCheck {
     static let equalsOption: String = "equals_behaviour_when_analyzed"
     static let options: [String] = [IndexAnalyzers.indexOption, IndexAnalyzers.queryOption, equalsOption]
@@ -30,8 +29,8 @@ enum TextIndexCheck {
         }
     }
 
-    /// The size limit of a column's full-text index, or why this node cannot use it: CREATE INDEX checks only the node that
-    /// runs it, and a restored index can be from another release.
+    /// Returns the size limit of a column's full-text index, or why this node cannot use it. CREATE INDEX checks only
+    /// its coordinator, and a restored index can come from another release.
     static func state(of column: ColumnDefinition) -> (byteLimit: Int?, failure: CQLError?) {
         guard let index = column.indexes.first(where: \.isFullText) else { return (nil, nil) }
         do throws(InvalidValue) {
@@ -44,7 +43,7 @@ enum TextIndexCheck {
         }
     }
 
-    /// Replicas analyse all texts of a mutation without a pause, so those of a request may be almost four times the limit together.
+    /// Replicas analyze a mutation's texts without yielding, so a request may have under four times the limit.
     static func check(_ text: [UInt8], of column: CompiledColumn, limit: Int, _ work: WorkMeter) throws(CQLError) {
         guard text.count <= limit else {
             throw .invalid(

@@ -1,7 +1,7 @@
 package import CQL
 import DataModel
 
-/// What may stand together in a batch.
+/// Validates which statements may be combined in a batch.
 package enum BatchRules {
     package static let maximumStatementCount = 65_535
 

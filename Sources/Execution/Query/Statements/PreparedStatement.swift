@@ -1,7 +1,7 @@
 package import CQL
 package import DataModel
 
-/// What a statement comes to once it has been checked against the schema.
+/// The plan of a statement, validated against the schema.
 package enum StatementPlan: Sendable {
     case select(SelectPlan)
     case changes(ChangesPlan)
@@ -11,16 +11,16 @@ package enum StatementPlan: Sendable {
     case truncate(CompiledTable)
     case cancel(CancelPlan)
     case use(String)
-    /// A change of the schema; it is checked against the schema when it runs.
+    /// A schema change. It is validated when it runs.
     case schema(Statement)
     case describe(DescribeStatement)
     case explain(ExplainedSelect)
-    /// About roles and rights.
+    /// A role or permission statement.
     case access(Statement)
     indirect case backup(BackupPlan)
-    /// Removes what cannot be there.
+    /// A no-op: DROP … IF EXISTS of an object that cannot exist.
     case nothing
-    /// What this server does not carry out, with the error that says so once it is clear that the client might ask.
+    /// An unsupported statement, with the error to return once the client's permissions have been checked.
     case unavailable(Statement, CQLError)
 }
 
@@ -45,26 +45,26 @@ package final class BatchPlan: Sendable {
 public final class PreparedStatement: Sendable {
     package let id: StatementID
     package let text: String
-    /// The keyspace of the session or request that it was prepared for.
+    /// The keyspace of the session or request for which it was prepared.
     package let keyspace: String?
     package let plan: StatementPlan
     package let markers: PreparedMetadata
-    /// The names that the markers go by when values are given by name.
+    /// The marker names, for binding values by name.
     package let markerNames: [String]
     package let result: ResultMetadata
-    /// The identifier of the result's columns; nil for statements that return none.
+    /// The result metadata ID, or nil for statements that return no columns.
     package let resultID: StatementID?
-    /// The schema it was checked against.
+    /// The epoch of the schema that it was planned against.
     package let epoch: UInt64
-    /// The values of USING TIMEOUT. The hot path knows only the configured timeouts, and takes no statement with any.
+    /// The values of USING TIMEOUT. The hot path supports only the configured timeouts, so it declines such statements.
     package let timeouts: [Expression]
-    /// The hot path takes no statement that calls a user-defined function.
+    /// The hot path declines statements that call a user-defined function.
     let functions: FunctionUses
-    /// What the hot path needs; nil for statements that are not simple enough.
+    /// The hot-path plans. Nil if the statement is not simple enough.
     public let fastWrite: FastWrite?
     public let fastRead: FastRead?
     public let table: CompiledTable?
-    /// The rights to the table that the hot path takes; none for statements that it does not carry out.
+    /// The table permissions that the hot path requires. Empty for statements that it does not execute.
     package let fastPermissions: PermissionSet
 
     package init(
@@ -115,7 +115,7 @@ public final class PreparedStatement: Sendable {
         self.fastPermissions = fastRead != nil ? .select : fastWrite != nil ? writing : []
     }
 
-    /// Whether it writes, and so has rows for an answer only where it has conditions.
+    /// Whether it is a write, which returns rows only if it has conditions.
     package var isModification: Bool {
         switch plan {
         case .modification, .batch: true
@@ -136,7 +136,7 @@ public final class PreparedStatement: Sendable {
         if case .backup(let backup) = plan { backup.statement.startsJob } else { false }
     }
 
-    /// Whether a plan holds under a schema: tables and functions that it names are the same.
+    /// Returns whether the plan is still valid: the tables and functions that it uses are unchanged in the catalog.
     package func holds(in catalog: Catalog) -> Bool {
         if epoch == catalog.epoch { return true }
         guard functions.holds(in: catalog.functions) else { return false }

@@ -19,14 +19,14 @@ struct PreparedStatementStore {
         _ = try await executor.execute(insert, values, RequestContext())
     }
 
-    /// Takes a statement that had to go out of those that are prepared again after a restart.
+    /// Deletes an evicted statement, so that it is not prepared again after a restart.
     func forget(_ id: [UInt8]) async throws {
         let delete = try executor.parse("DELETE FROM system.prepared_statements WHERE prepared_id = ?", keyspace: nil)
         _ = try await executor.execute(delete, [.bytes(id)], RequestContext())
     }
 
-    /// Prepares again what was prepared before the node stopped. A statement whose markers or result columns have
-    /// changed since is forgotten: its clients must prepare it again, or they would use the wrong types.
+    /// Prepares the stored statements again after a restart. A statement whose markers or result columns have changed
+    /// is deleted: its clients must prepare it again, or they would use the wrong types.
     func restore(_ keep: (PreparedStatement) async throws -> Void) async throws {
         let select = try executor.parse(
             "SELECT prepared_id, logged_keyspace, query_string, signature FROM system.prepared_statements",
@@ -48,7 +48,7 @@ struct PreparedStatementStore {
             }
             try await keep(statement)
         }
-        // In groups, since each write waits for the commit log.
+        // Delete in groups, because each write waits for the commit log.
         let delete = try executor.parse("DELETE FROM system.prepared_statements WHERE prepared_id IN ?", keyspace: nil)
         for start in stride(from: 0, to: outdated.count, by: 100) {
             let ids: [UInt8] = CollectionValue.list(Array(outdated[start...].prefix(100)))
@@ -56,7 +56,7 @@ struct PreparedStatementStore {
         }
     }
 
-    /// Whoever reads the table must not learn a password from it.
+    /// Readers of the table must not learn passwords from it.
     private func mayBeStored(_ statement: PreparedStatement) -> Bool {
         if case .use = statement.plan { return false }
         return !StatementSecrets.areIn(statement.text)
@@ -64,6 +64,6 @@ struct PreparedStatementStore {
 }
 
 extension PreparedStatement {
-    /// A digest of what clients remember: the names and types of the markers and of the result's columns.
+    /// A digest of what clients cache: the names and types of the markers and result columns.
     fileprivate var signature: [UInt8] { ResultMetadata(columns: markers.columns).id + result.id }
 }

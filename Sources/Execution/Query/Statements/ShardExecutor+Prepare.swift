@@ -2,21 +2,21 @@ package import CQL
 import DataModel
 import Primitives
 
-/// Preparing statements, and finding them again by their identifiers: on this shard, on all, after a restart.
+/// Prepares statements and looks them up by ID: on this shard, on all shards, and after a restart.
 extension ShardExecutor {
-    /// The statement with an identifier. Hot: once per EXECUTE.
+    /// Returns the prepared statement with this ID. Hot: runs once per EXECUTE.
     public func prepared(_ id: StatementID) -> PreparedStatement? { statements.find(id) }
 
     package func preparer(keyspace: String?) -> StatementPreparer {
         StatementPreparer(catalog, keyspace: keyspace, acceptsTransactions: node.limits.acceptsTransactions)
     }
 
-    /// Prepares a statement for running once.
+    /// Prepares a statement for a single execution, without caching it.
     package func parse(_ text: String, keyspace: String?) throws(CQLError) -> PreparedStatement {
         try preparer(keyspace: keyspace).prepare(text)
     }
 
-    /// Prepares a statement for EXECUTE, on every shard and for after a restart.
+    /// Prepares a statement for EXECUTE, caches it on every shard, and stores it so that it survives a restart.
     package func prepare(_ text: String, keyspace: String?) async throws -> PreparedStatement {
         let own = StatementID(text: text, keyspace: keyspace)
         let unqualified = StatementID(text: text, keyspace: nil)
@@ -24,7 +24,7 @@ extension ShardExecutor {
         if let known = statements.find(own) { return known }
         let statement = try parse(text, keyspace: keyspace)
         if case .unavailable(_, let refusal) = statement.plan { throw refusal }
-        // A text whose names all have their keyspaces is the same statement whatever the session's keyspace is.
+        // A text whose names are all qualified is the same statement regardless of the session's keyspace.
         var canonical = statement
         if keyspace != nil, !statement.plan.hasUnresolvedKeyspace,
             let same = try? parse(text, keyspace: nil)
@@ -49,18 +49,18 @@ extension ShardExecutor {
             try await stored.store(shared)
             for old in dropped { try await stored.forget(old.id.bytes) }
         } catch {
-            // Storage says what is wrong. The statement is known until the node ends; then its clients prepare it again.
+            // Storage reports the failure. The statement stays cached until a restart, when clients prepare it again.
         }
         return shared
     }
 
-    /// Keeps a statement, if it still holds; returns those that had to go for it.
+    /// Caches a statement if it is still valid, and returns the statements that it evicted.
     func keep(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
         guard statement.holds(in: catalog) else { return [] }
         return statements.keep(statement, ids)
     }
 
-    /// Gives every shard the statements that were prepared before the node stopped.
+    /// Loads the stored prepared statements into every shard.
     package func restoreStatements() async throws {
         try await PreparedStatementStore(executor: self).restore { statement in
             let ids: [StatementID] = [statement.id]

@@ -1,38 +1,37 @@
 import CQL
 
-/// The prepared statements of a shard, found by their identifiers; those that were used longest ago make room.
+/// A shard's LRU cache of prepared statements, keyed by statement ID.
 ///
-/// Bounded in number and in bytes. Entries stand in an array and are joined into a list from the one used last to the
-/// one used first, so that finding, keeping and dropping one takes the same time however many there are, and which one
-/// goes follows from the order of use alone.
+/// It is bounded in count and in bytes. Entries are stored in an array and linked from most to least recently used, so
+/// lookup, insertion and eviction take constant time, and eviction depends only on the order of use.
 ///
-/// Hot: one `find` for every EXECUTE; nothing is allocated.
+/// Hot: one `find` per EXECUTE, without allocation.
 package struct StatementCache {
     private struct Entry {
         var statement: PreparedStatement?
         let identity: ObjectIdentifier
-        /// A statement may go by two identifiers: with the keyspace of the session and without.
+        /// A statement may have two IDs: with and without the session's keyspace.
         var ids: [StatementID]
         var byteCount: Int
         var newer: Int32
         var older: Int32
     }
 
-    /// Statements that are kept at most.
+    /// The default maximum number of statements.
     package static let countLimit = 10_000
     private static let none: Int32 = -1
 
     package let countLimit: Int
     package let byteLimit: Int
-    /// About how much memory the statements take.
+    /// The estimated memory size of the statements.
     package private(set) var byteCount = 0
     private var places: [StatementID: Int32] = [:]
     private var entries: [Entry] = []
     private var free: [Int32] = []
     private var newest: Int32 = none
     private var oldest: Int32 = none
-    /// Where identifiers were found last, by their low bits: most requests are of a few statements, and hashing an
-    /// identifier costs more than all else here.
+    /// Recent lookups, indexed by the low bits of the ID. Most requests use a few statements, and hashing an ID costs
+    /// more than the rest of the lookup.
     private var memoIDs = InlineArray<8, StatementID>(repeating: .zero)
     private var memoPlaces = InlineArray<8, Int32>(repeating: StatementCache.none)
 
@@ -41,16 +40,15 @@ package struct StatementCache {
         self.countLimit = countLimit
     }
 
-    /// How many statements there are.
     package var count: Int { entries.count - free.count }
 
-    /// The statement with an identifier, which counts as a use.
+    /// Returns the statement with this ID and marks it as recently used.
     package mutating func find(_ id: StatementID) -> PreparedStatement? {
         guard let place = use(id) else { return nil }
         return entries[place].statement
     }
 
-    /// The same without a hold on it: all shards count their references to a statement in one place.
+    /// Like `find`, but does not retain the statement, whose reference count is shared by all shards.
     mutating func identity(of id: StatementID) -> ObjectIdentifier? {
         guard let place = use(id) else { return nil }
         return entries[place].identity
@@ -73,10 +71,9 @@ package struct StatementCache {
         return Int(place)
     }
 
-    /// Keeps a statement as the one used last; returns those that had to go for it, the oldest first.
+    /// Inserts a statement as the most recently used, and returns the evicted statements, oldest first.
     ///
-    /// A statement that was known by one of the identifiers is replaced. One that is larger than the whole cache is not
-    /// kept.
+    /// It replaces any statement with one of the same IDs. A statement larger than the entire cache is not inserted.
     package mutating func keep(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
         for id in ids { remove(id) }
         let size: Int = StatementCache.byteCount(of: statement)
@@ -103,7 +100,7 @@ package struct StatementCache {
         return dropped
     }
 
-    /// Forgets the statements for which `isWanted` does not hold.
+    /// Removes the statements for which `isWanted` returns false.
     package mutating func keepOnly(_ isWanted: (PreparedStatement) -> Bool) {
         var place: Int32 = oldest
         while place != StatementCache.none {
@@ -113,7 +110,7 @@ package struct StatementCache {
         }
     }
 
-    /// An estimate that errs upwards: the plan grows with the text, the columns with their names and types.
+    /// A generous estimate: the plan grows with the text, and the columns with their names and types.
     package static func byteCount(of statement: PreparedStatement) -> Int {
         let columns: Int = statement.markers.columns.count + statement.result.columns.count
         return 1_024 + 4 * statement.text.utf8.count + 256 * columns

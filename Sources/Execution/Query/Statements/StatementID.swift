@@ -1,12 +1,12 @@
 import Primitives
 
-/// The identifier of a prepared statement: MD5 over the keyspace it was prepared in and its text, as Cassandra makes it,
-/// so that every node gives a statement the same one.
+/// The ID of a prepared statement: the MD5 of its keyspace and text, as in Cassandra, so that every node computes the
+/// same ID.
 public struct StatementID: Hashable, Sendable {
     public let high: UInt64
     public let low: UInt64
 
-    /// Nil unless there are 16 bytes.
+    /// Returns nil unless there are exactly 16 bytes.
     @inlinable
     public init?(_ bytes: RawSpan) {
         guard bytes.byteCount == 16 else { return nil }
@@ -14,7 +14,7 @@ public struct StatementID: Hashable, Sendable {
         self.low = UInt64(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 8, as: UInt64.self))
     }
 
-    /// No statement's.
+    /// A placeholder that matches no statement.
     static let zero = StatementID(UUID(high: 0, low: 0))
 
     private init(_ plain: UUID) {
@@ -31,7 +31,7 @@ public struct StatementID: Hashable, Sendable {
 
     package var bytes: [UInt8] { UUID(high: high, low: low).bytes }
 
-    /// The digest is as good as a hash, so its lower half is one.
+    /// The digest is already uniformly distributed, so its low half is enough.
     @inlinable
     public func hash(into hasher: inout Hasher) {
         hasher.combine(low)

@@ -1,14 +1,14 @@
 package import CQL
 import DataModel
 
-/// From text to a statement that is ready to run.
+/// Parses and plans statements.
 package struct StatementPreparer {
     private let catalog: Catalog
     private let keyspace: String?
     private let acceptsTransactions: Bool
 
-    /// The longest statement that is parsed, in bytes: what fits into the largest frame. How much memory it takes as a
-    /// tree is bounded by `CQLParser.maximumLexemeCount`.
+    /// The maximum statement size in bytes, which is what fits in the largest frame. `CQLParser.maximumLexemeCount`
+    /// bounds the memory of the syntax tree.
     package static let maximumByteCount = 16 << 20
 
     package init(_ catalog: Catalog, keyspace: String?, acceptsTransactions: Bool = false) {

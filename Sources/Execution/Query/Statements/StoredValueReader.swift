@@ -1,4 +1,4 @@
-/// Reads values back out of the rows of a result.
+/// Decodes values from the encoded rows of a result.
 package struct StoredValueReader {
     private let bytes: [UInt8]
     private var offset = 0
@@ -7,7 +7,7 @@ package struct StoredValueReader {
         self.bytes = bytes
     }
 
-    /// The next value; nil for null, and past the end.
+    /// Returns the next value, or nil for null and at the end.
     package mutating func next() -> [UInt8]? {
         guard offset + 4 <= bytes.count else { return nil }
         let count = bytes[offset..<(offset + 4)].reduce(Int32(0)) { $0 << 8 | Int32($1) }

@@ -1,12 +1,12 @@
 import CQL
 
-/// Statements that the language has and this server does not carry out, each with one clear sentence.
+/// The errors for CQL statements that this server does not support.
 ///
-/// What they would make is never there, so those that remove it answer what they answer then: migrations run
-/// `DROP TRIGGER IF EXISTS` before anything else.
+/// The objects that they would create never exist, so a DROP behaves as it does for any missing object. Migrations
+/// often start with `DROP TRIGGER IF EXISTS`.
 enum UnavailableStatements {
-    /// - Parameter keyspace: that of the session.
-    /// - Returns: nil when there is nothing to do.
+    /// - Parameter keyspace: the session's keyspace.
+    /// - Returns: nil if the statement is a no-op.
     static func refusal(of statement: Statement, _ keyspace: String?) -> CQLError? {
         switch statement {
         case .dropTrigger(let drop):

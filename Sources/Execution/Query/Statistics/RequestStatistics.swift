@@ -1,7 +1,7 @@
 import DataModel
 public import Primitives
 
-/// The kinds of requests that are told apart in statistics, with Cassandra's names.
+/// The request kinds that statistics distinguish, with Cassandra's names.
 public enum RequestKind: Int, Sendable, CaseIterable {
     case read, write, range, conditionalRead, conditionalWrite
 
@@ -16,13 +16,13 @@ public enum RequestKind: Int, Sendable, CaseIterable {
     }
 }
 
-/// How the requests of one kind have gone.
+/// The latencies and error counts of one kind of request.
 public struct RequestCounts: Sendable, Hashable {
     public var nanoseconds = LogHistogram()
     public var timeouts: UInt64 = 0
     public var unavailables: UInt64 = 0
     public var failures: UInt64 = 0
-    /// By the code of their consistency level.
+    /// Request counts, indexed by the protocol code of the consistency level.
     public var byLevel: [UInt64] { (0..<12).map { levels[$0] } }
     fileprivate var levels = SIMD16<UInt64>()
 
@@ -35,7 +35,7 @@ public struct RequestCounts: Sendable, Hashable {
     }
 }
 
-/// How the requests for one table have gone, as their coordinator sees them.
+/// The coordinator latencies of one table.
 public struct TableRequests: Sendable, Hashable {
     public var readNanoseconds = LogHistogram()
     public var writeNanoseconds = LogHistogram()
@@ -59,37 +59,36 @@ public struct TableRequests: Sendable, Hashable {
     }
 }
 
-/// What clients have asked of one shard, and how long that took. Confined to the shard's loop; others get a copy.
+/// The client request counts and latencies of one shard. Confined to the shard's event loop. Other callers get a copy.
 public struct RequestStatistics: Sendable {
     private var kinds: [RequestCounts] = RequestKind.allCases.map { _ in RequestCounts() }
-    /// By the table's slot; 0 is for what belongs to no table, or to one too many.
+    /// Indexed by table slot. Slot 0 is for requests without a table, and for tables beyond `slotLimit`.
     private var tables: [TableRequests] = [TableRequests()]
     private var slots: [UUID: Int] = [:]
-    /// By slot, without the first one.
+    /// The table ID of each slot after slot 0.
     private var tableIDs: [UUID] = []
     private var lastTable: UUID?
     private var lastSlot = 0
-    /// Statements that were sent as text, and prepared ones.
+    /// The numbers of unprepared and prepared statements executed.
     public private(set) var textStatementCount: UInt64 = 0
     public private(set) var preparedStatementCount: UInt64 = 0
-    /// Simple statements that came over a connection of another shard than the one with their partition.
+    /// Simple statements that arrived on a shard other than the one that owns their partition.
     public var forwardedCount: UInt64 = 0
-    /// Requests that were refused for overload before their kind was known.
+    /// Requests that were shed due to overload before their kind was known.
     package var shedCount: UInt64 = 0
-    /// Partitions of batches: logged, unlogged, of counters.
+    /// Partitions per batch, for logged, unlogged and counter batches.
     public private(set) var batchPartitions: [LogHistogram] = [LogHistogram(), LogHistogram(), LogHistogram()]
 
-    /// Tables that are told apart; a slot fits into twelve bits.
+    /// The maximum number of tables with their own slot. A slot fits in 12 bits.
     static let slotLimit = 4_095
 
     public init() {}
 
     public subscript(kind: RequestKind) -> RequestCounts { kinds[kind.rawValue] }
 
-    /// By table.
     public var byTable: [UUID: TableRequests] { slots.mapValues { tables[$0] } }
 
-    /// Where the requests of a table are counted. Hot: once per request.
+    /// Returns a table's slot, assigning one if needed. Hot: runs once per request.
     public mutating func slot(of table: UUID) -> Int {
         if table == lastTable { return lastSlot }
         lastTable = table
@@ -106,17 +105,17 @@ public struct RequestStatistics: Sendable {
         return lastSlot
     }
 
-    /// The table that a slot belongs to; nil for that of everything else.
+    /// Returns the table of a slot, or nil for slot 0.
     public func table(at slot: Int) -> UUID? { tableIDs.indices.contains(slot - 1) ? tableIDs[slot - 1] : nil }
 
-    /// Counts a request that was answered well. Hot: once per request.
+    /// Records a successful request. Hot: runs once per request.
     public mutating func note(_ kind: RequestKind, level: Int, slot: Int, nanoseconds: UInt64) {
         if level < 12 { kinds[kind.rawValue].levels[level] &+= 1 }
         guard slot < tables.count else { return kinds[kind.rawValue].nanoseconds.record(nanoseconds) }
         tables[slot].record(nanoseconds, kind, alsoIn: &kinds[kind.rawValue].nanoseconds)
     }
 
-    /// What went wrong with a request.
+    /// The way in which a request failed.
     public enum Mishap: Sendable {
         case timeout, unavailable, failure
     }
@@ -129,7 +128,7 @@ public struct RequestStatistics: Sendable {
         }
     }
 
-    /// Counts a statement by how it came.
+    /// Counts a statement as prepared or unprepared.
     @inline(__always)
     public mutating func noteStatement(isPrepared: Bool) {
         if isPrepared { preparedStatementCount &+= 1 } else { textStatementCount &+= 1 }
@@ -140,7 +139,7 @@ public struct RequestStatistics: Sendable {
         batchPartitions[min(max(kind, 0), 2)].record(UInt64(max(0, partitions)))
     }
 
-    /// The same without what was counted by table, of which there may be thousands.
+    /// A copy without the per-table statistics, of which there may be thousands.
     public var withoutTables: RequestStatistics {
         var copy = RequestStatistics()
         copy.kinds = kinds
@@ -152,7 +151,7 @@ public struct RequestStatistics: Sendable {
         return copy
     }
 
-    /// Adds what another shard has counted.
+    /// Adds another shard's statistics.
     public mutating func add(_ other: RequestStatistics) {
         for place in kinds.indices { kinds[place].add(other.kinds[place]) }
         for (table, counted) in other.byTable { tables[slot(of: table)].add(counted) }

@@ -4,7 +4,7 @@ import Environment
 import Primitives
 
 extension RequestStatistics.Mishap {
-    /// What an error says of a request; nil when it is the client's fault.
+    /// Classifies an error. Returns nil for client errors.
     package init?(_ error: CQLError) {
         switch error {
         case .unavailable: self = .unavailable
@@ -15,13 +15,13 @@ extension RequestStatistics.Mishap {
     }
 }
 
-/// Measures the requests of the general way.
+/// Records statistics for requests on the general path.
 extension ShardExecutor {
-    /// Does the work of a statement and counts it.
+    /// Runs a statement's work and records its latency or failure.
     ///
     /// - Parameters:
-    ///   - statement: nil for a batch that is no statement.
-    ///   - batchKind: what such a batch counts as.
+    ///   - statement: nil for a protocol-level batch.
+    ///   - batchKind: the request kind of such a batch.
     package func measured<Value>(
         _ statement: PreparedStatement?, _ context: RequestContext, batchKind: RequestKind = .write,
         _ work: () async throws -> Value
@@ -45,7 +45,7 @@ extension ShardExecutor {
         }
     }
 
-    /// Nil for what neither reads nor writes.
+    /// Returns nil for statements that are not counted as reads or writes.
     private func kind(of statement: PreparedStatement, _ context: RequestContext) -> RequestKind? {
         switch statement.plan {
         case .select(let plan):
@@ -62,7 +62,7 @@ extension ShardExecutor {
 }
 
 extension BatchStatement.Kind {
-    /// Where `RequestStatistics` counts the batch.
+    /// The kind's index in `RequestStatistics`.
     var statisticsPlace: Int {
         switch self {
         case .logged: 0

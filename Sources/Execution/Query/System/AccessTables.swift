@@ -1,8 +1,8 @@
 internal import DataModel
 internal import Primitives
 
-/// The tables of `system_auth`: who may do what, as the cluster's metadata have it. They are made up on reading; roles are
-/// changed with statements alone.
+/// The tables of `system_auth`, computed on read from the roles and permissions in the cluster metadata. Only role and
+/// permission statements can change them.
 enum AccessTables {
     static let roles: TableDefinition = make(
         "roles", "role definitions", [("role", .text)],
@@ -14,7 +14,7 @@ enum AccessTables {
     static let permissions: TableDefinition = make(
         "role_permissions", "permissions granted to db roles", [("role", .text)], clustering: [("resource", .text)],
         regular: [("permissions", .setOf(.text))])
-    /// The name is Cassandra's.
+    /// The misspelled table name is Cassandra's.
     static let resources: TableDefinition = make(
         "resource_role_permissons_index", "index of db roles with permissions granted on a resource",
         [("resource", .text)], clustering: [("role", .text)])
@@ -97,7 +97,7 @@ enum AccessTables {
         return row
     }
 
-    /// An address and how many of its bits count.
+    /// Encodes an address and its prefix length as a tuple.
     private static func pair(_ range: AddressRange) -> [UInt8] {
         var writer = ByteWriter()
         writer.write(Int32(range.address.count))

@@ -1,17 +1,16 @@
 package import DataModel
 
-/// A table of the system that is stored nowhere: its rows are made when somebody reads it.
+/// A system table that is not stored. Its rows are computed on each read.
 package protocol ComputedTable: Sendable {
     var definition: TableDefinition { get }
 
-    /// All rows, values in the native protocol's form, in the order of `definition.columns`.
+    /// Returns all rows, with values in native protocol encoding and in the order of `definition.columns`.
     ///
-    /// Partitions are in the order of their tokens, or of their keys in virtual keyspaces; inside a partition rows
-    /// are in clustering order.
+    /// Partitions are sorted by token, or by key in virtual keyspaces. Rows within a partition are in clustering order.
     func rows(_ context: SystemContext) -> [[[UInt8]?]]
 }
 
-/// A computed table whose rows a closure makes, as values by column name; absent names are null.
+/// A computed table whose rows come from a closure, as values by column name. Missing columns are null.
 struct ComputedRows: ComputedTable {
     typealias Row = [String: [UInt8]]
 
@@ -38,8 +37,8 @@ struct ComputedRows: ComputedTable {
         let row: [[UInt8]?]
     }
 
-    /// The tables here have clustering columns of types whose bytes are in order. Where they have more than one column in
-    /// the partition key, the order of the partitions does not matter: the reader sorts them.
+    /// These tables' clustering columns all sort by their bytes. For composite partition keys the partition order does
+    /// not matter, because the reader sorts them.
     private func sorted(_ rows: [[[UInt8]?]]) -> [[[UInt8]?]] {
         let keyCount: Int = definition.partitionKey.count
         let clusteringRange: Range<Int> = keyCount..<(keyCount + definition.clustering.count)

@@ -1,6 +1,6 @@
 internal import DataModel
 
-/// The tables of `system_distributed`: what the cluster as a whole remembers of its upkeep.
+/// The tables of `system_distributed`, which record cluster-wide maintenance such as repairs and view builds.
 enum DistributedTables {
     private static let month: Int32 = 30 * 86_400
 

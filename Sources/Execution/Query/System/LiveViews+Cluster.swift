@@ -1,7 +1,7 @@
 import DataModel
 
-/// Tables of `system_views` about other nodes and about work that is under way. Columns that nothing here is counted for
-/// are there all the same, and null, so that whoever names them gets an answer.
+/// The `system_views` tables about peers and about operations in progress. Cassandra columns that are not tracked here
+/// exist anyway and are null, so that queries that name them succeed.
 extension LiveViews {
     static let cluster: [TableDefinition] = [gossip, inbound, queries, logs, streaming, repairs]
 
@@ -12,7 +12,7 @@ extension LiveViews {
         names.map { ($0, type) }
     }
 
-    /// What nodes tell each other of themselves; of the tokens only their version, since they are many.
+    /// The gossip application states. Tokens are too many to show, so only their version is listed.
     private static let states: [String] = [
         "dc", "disk_usage", "host_id", "index_status", "internal_address_and_port", "internal_ip", "load",
         "metadata_epoch", "native_address_and_port", "net_version", "rack", "release_version", "removal_coordinator",

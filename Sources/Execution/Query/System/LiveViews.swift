@@ -2,7 +2,7 @@ package import CQL
 import DataModel
 package import Primitives
 
-/// A value of a table that shows how the node is now.
+/// A value in a virtual table of live node state.
 package enum ViewValue: Sendable {
     case text(String)
     case int(Int)
@@ -14,7 +14,7 @@ package enum ViewValue: Sendable {
     case inet(InetAddress)
     case boolean(Bool)
     case float(Float)
-    /// A frozen list, and a frozen set.
+    /// A frozen list and a frozen set of text.
     case texts([String])
     case textSet([String])
 
@@ -35,9 +35,9 @@ package enum ViewValue: Sendable {
     }
 }
 
-/// The tables of `system_views` whose rows the node makes from what it is doing: thread pools, latencies, sizes.
+/// The `system_views` tables whose rows come from live node state: thread pools, latencies and sizes.
 package enum LiveViews {
-    /// A row by column name; absent names are null.
+    /// A row by column name. Missing columns are null.
     package typealias Row = [String: ViewValue]
 
     static let definitions: [TableDefinition] =
@@ -46,7 +46,7 @@ package enum LiveViews {
             RunningStatementsTable.definition, AvailabilityTable.definition,
         ]
 
-    /// Whether the node makes the rows of a table.
+    /// Returns whether a table's rows come from live node state.
     static func contains(_ keyspace: String, _ table: String) -> Bool {
         all.contains { $0.definition.keyspace == keyspace && $0.definition.name == table }
     }

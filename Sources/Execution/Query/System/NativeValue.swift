@@ -2,7 +2,7 @@ internal import CQL
 internal import DataModel
 internal import Primitives
 
-/// Values in the form in which the native protocol carries them.
+/// Encodes values in native protocol format.
 enum NativeValue {
     static func text(_ value: String) -> [UInt8] { Array(value.utf8) }
     static func text(_ value: String?) -> [UInt8]? { value.map { Array($0.utf8) } }
@@ -23,8 +23,8 @@ enum NativeValue {
         CollectionValue.map(values.map { (key: Array($0.key.utf8), value: Array($0.value.utf8)) }, keyType: .text)
     }
 
-    /// When tables were truncated, as Cassandra writes it: for each the place in its commit log (segment `i64`, offset
-    /// `i32`), which is none here, and the time in milliseconds (`i64`). Nil when there are none.
+    /// Encodes truncation times in Cassandra's format: per table, a commit log position (segment `i64`, offset `i32`),
+    /// which is always "none" here, and the time in milliseconds (`i64`). Returns nil if there are none.
     static func truncations(_ microseconds: [UUID: Int64]) -> [UInt8]? {
         if microseconds.isEmpty { return nil }
         let noPlace: [UInt8] = bigint(-1) + int(0)

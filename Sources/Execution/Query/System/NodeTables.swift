@@ -1,7 +1,7 @@
 internal import CQL
 internal import DataModel
 
-/// The computed tables of keyspace `system`: this node, the others, how large tables are, which indexes there are.
+/// The computed tables of the `system` keyspace: the local node, peers, size estimates and built indexes.
 enum NodeTables {
     static let all: [any ComputedTable] = [
         ComputedRows(SystemKeyspaceTables.local) { [local($0)] },

@@ -106,7 +106,7 @@ enum SchemaKeyspaceTables {
         ("type", .text),
     ]
 
-    /// `dclocal_read_repair_chance` and `read_repair_chance` mean nothing any more; drivers still ask for them.
+    /// `dclocal_read_repair_chance` and `read_repair_chance` are obsolete, but drivers still query them.
     private static let tableOptionColumns: [(String, CQLType)] = [
         ("allow_auto_snapshot", .boolean), ("bloom_filter_fp_chance", .double), ("caching", .frozenMap(.text, .text)),
         ("comment", .text), ("compaction", .frozenMap(.text, .text)), ("compression", .frozenMap(.text, .text)),

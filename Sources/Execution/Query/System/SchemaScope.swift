@@ -2,10 +2,10 @@ import DataModel
 import Primitives
 import Storage
 
-/// The part of a schema that a read of `system_schema` or of size estimates asks about.
+/// Narrows a schema to the part that a read of `system_schema` or of size estimates requests.
 ///
-/// Drivers read a few rows of it for each table that somebody makes, so the rows of all other tables are not made then.
-/// More than is asked for may be left: the rows are still compared with the read.
+/// Drivers read a few rows after each CREATE TABLE, and this avoids computing the rows of all other tables. The result
+/// may contain more than was requested, because the read still filters the rows.
 enum SchemaScope {
     static func of(_ commands: [ReadCommand], in schema: Schema, table: CompiledTable) -> Schema {
         guard table.keyspace == SystemKeyspaceNames.schema || SystemKeyspaceTables.holdsEstimates(table.definition)
@@ -21,7 +21,7 @@ enum SchemaScope {
         for (name, wanted) in slices {
             guard var keyspace = schema.keyspaces[name] else { continue }
             if namesTables {
-                // Change logs have no rows here, but decide the column `cdc` of their tables.
+                // Change logs have no rows here, but determine the `cdc` column of their tables.
                 keyspace.tables = keyspace.tables.filter { name, each in
                     each.isChangeLog || wanted.contains { mayHold($0, name) }
                 }

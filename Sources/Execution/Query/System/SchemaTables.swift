@@ -2,11 +2,11 @@ internal import Coordination
 internal import DataModel
 internal import Storage
 
-/// The tables of `system_schema`: the schema as rows, from which drivers build it again.
+/// The tables of `system_schema`, from whose rows drivers rebuild the schema.
 ///
-/// Options that have their default and that Cassandra added late are null, as they are there.
+/// As in Cassandra, options that it added late are null when they have their default value.
 enum SchemaTables {
-    /// The end of the year 9999: what is later, languages of clients cannot show.
+    /// The end of the year 9999. Client languages cannot represent later times.
     private static let latestReadableMilliseconds: Int64 = 253_402_300_799_999
 
     static let all: [any ComputedTable] =
@@ -70,7 +70,7 @@ enum SchemaTables {
             "default_time_to_live": NativeValue.int(options.defaultTimeToLive),
             "extensions": NativeValue.map(
                 options.extensions.filter {
-                    // Tools need the mode to know that the table takes no timestamps.
+                    // Tools need the mode to know that the table rejects client timestamps.
                     $0.key == TransactionalMode.extensionName || !TableOptions.hiddenExtensionNames.contains($0.key)
                 }),
             "gc_grace_seconds": NativeValue.int(options.gcGraceSeconds),
@@ -88,7 +88,7 @@ enum SchemaTables {
         return row
     }
 
-    /// Drivers recognise a compact table by `dense`, or by the absence of `compound`.
+    /// Drivers recognize a compact table by `dense`, or by the absence of `compound`.
     private static func flags(of table: TableDefinition) -> [String] {
         var flags: [String] = []
         if !table.isCompact || table.clustering.count > 1 { flags.append("compound") }
@@ -118,7 +118,7 @@ enum SchemaTables {
         }
     }
 
-    /// The columns of a table, also of a virtual one.
+    /// Returns the rows for the columns of a stored or virtual table.
     static func columnRows(_ table: TableDefinition) -> [ComputedRows.Row] {
         table.columns.map { column in
             let isKey: Bool = column.kind == .partitionKey || column.kind == .clustering
@@ -136,7 +136,7 @@ enum SchemaTables {
         }
     }
 
-    /// Arguments that are null stand in a list of their own, because lists have no nulls.
+    /// Null arguments are flagged in a separate list, because lists cannot contain nulls.
     private static func maskRows(_ table: TableDefinition) -> [ComputedRows.Row] {
         table.columns.compactMap { column in
             guard let mask = column.mask else { return nil }

@@ -1,5 +1,5 @@
-/// What the server says it is. Drivers choose their queries and features by these, so the release is one of
-/// Cassandra's that has the same tables and protocol.
+/// The versions that the server reports. Drivers choose their queries and features by them, so the release is a
+/// Cassandra release with the same system tables and protocol.
 package enum ServerVersions {
     package static let release = "5.0.2"
     package static let cql = "3.4.7"

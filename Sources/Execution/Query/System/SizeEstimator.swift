@@ -4,15 +4,15 @@ import DataModel
 import Primitives
 import Storage
 
-/// Computes `system.size_estimates` and `system.table_estimates`, by which Spark, Trino and Hadoop split their scans.
+/// Computes `system.size_estimates` and `system.table_estimates`, which Spark, Trino and Hadoop use to split scans.
 ///
-/// Tokens are hashes, so a table's partitions are taken to be spread evenly over the ranges that this node replicates.
-/// As in Cassandra, a partition counts once for each SSTable that has it.
+/// Tokens are hashes, so a table's partitions are assumed to be spread evenly over the ranges that this node
+/// replicates. As in Cassandra, a partition counts once for each SSTable that contains it.
 struct SizeEstimator {
     let view: ClusterView
     let group: ShardGroup
 
-    /// At least the estimates that `commands` ask for.
+    /// Returns at least the estimates that `commands` request.
     func estimates(_ commands: [ReadCommand], of read: CompiledTable, in schema: Schema) async throws -> [SizeEstimate]
     {
         let scope: Schema = SchemaScope.of(commands, in: schema, table: read)
@@ -52,7 +52,7 @@ struct SizeEstimator {
     }
 }
 
-/// What one node has of a table.
+/// The size of a table on this node.
 private struct TableSize {
     private var partitionCount = 0
     private var memtablePartitionCount = 0
@@ -72,9 +72,9 @@ private struct TableSize {
         return flushedCount > 0 ? sstableByteCount / flushedCount : memtableByteCount / max(1, partitionCount)
     }
 
-    /// One estimate for each range, and two for the one that wraps.
+    /// Returns one estimate per range, and two for the range that wraps around.
     ///
-    /// - Parameter replicatedShare: the part of the ring that the node has the table's data of, from 0 to 1.
+    /// - Parameter replicatedShare: the fraction of the ring for which this node stores the table, from 0 to 1.
     func spread(
         over ranges: [RingRange], _ type: SizeEstimate.RangeType, _ table: TableDefinition, replicatedShare: Double
     ) -> [SizeEstimate] {
@@ -82,7 +82,7 @@ private struct TableSize {
         var (covered, counted): (Double, Int64) = (0, 0)
         var estimates: [SizeEstimate] = []
         for range in ranges.flatMap(\.unwrapped) {
-            // The running total is rounded, so that a small table does not come to nothing.
+            // Round the running total, so that a small table's estimates do not all round to zero.
             covered += range.share
             let total = Int64(min(1e18, (covered * density).rounded()))
             estimates.append(

@@ -2,9 +2,9 @@ package import CQL
 package import DataModel
 package import Primitives
 
-/// What the computed tables show: a snapshot of the node and of what it knows.
+/// The input of the computed tables: a snapshot of the node's state and of its view of the cluster.
 package struct SystemContext: Sendable {
-    /// With the keyspaces of the system.
+    /// Includes the system keyspaces.
     package var schema: Schema
     package var local: LocalNodeDescription
     package var peers: [PeerDescription]
@@ -12,9 +12,9 @@ package struct SystemContext: Sendable {
     package var settings: [String: String]
     package var clients: [ClientDescription]
     package var sizeEstimates: [SizeEstimate]
-    /// Rows of the one live view that is read.
+    /// The rows of the live view that is being read.
     package var live: [LiveViews.Row] = []
-    /// Who may do what.
+    /// The roles and permissions.
     package var access = AccessRules()
 
     package init(
@@ -37,7 +37,7 @@ package struct LocalNodeDescription: Sendable, Hashable {
     package var dataCenter: String
     package var rack: String
     package var tokens: [Token]
-    /// Counts the starts of the node, in seconds since 1970 of the first of them.
+    /// The gossip generation: the startup time in seconds since 1970, and greater than that of any earlier start.
     package var generation: Int32
     /// Where other nodes reach this one.
     package var broadcast: InetEndpoint
@@ -66,7 +66,7 @@ package struct LocalNodeDescription: Sendable, Hashable {
     }
 }
 
-/// Another node, as `system.peers_v2` shows it.
+/// A peer, as `system.peers_v2` shows it.
 package struct PeerDescription: Sendable, Hashable {
     package var hostID: UUID
     package var dataCenter: String
@@ -76,7 +76,7 @@ package struct PeerDescription: Sendable, Hashable {
     package var schemaVersion: UUID
     package var broadcast: InetEndpoint
     package var native: InetEndpoint
-    /// Where this node prefers to reach it, when that is not where it says.
+    /// The address at which this node prefers to reach it, if that differs from its broadcast address.
     package var preferred: InetEndpoint?
 
     package init(
@@ -95,7 +95,7 @@ package struct PeerDescription: Sendable, Hashable {
     }
 }
 
-/// A connection of a client, as `system_views.clients` shows it.
+/// A client connection, as `system_views.clients` shows it.
 package struct ClientDescription: Sendable, Hashable {
     package var endpoint: InetEndpoint
     package var hostname: String?
@@ -103,7 +103,7 @@ package struct ClientDescription: Sendable, Hashable {
     /// `ready` once the client is past STARTUP.
     package var connectionStage: String
     package var protocolVersion: Int32
-    /// What the client said in STARTUP.
+    /// The options of the client's STARTUP message.
     package var options: [String: String]
     package var requestCount: Int64
     package var isEncrypted: Bool
@@ -130,7 +130,7 @@ package struct ClientDescription: Sendable, Hashable {
     }
 }
 
-/// How much of a table lies in one range of tokens.
+/// The estimated size of a table in one token range.
 package struct SizeEstimate: Sendable, Hashable {
     package enum RangeType: String, Sendable {
         /// A range of the ring whose first replica is this node.
@@ -142,7 +142,7 @@ package struct SizeEstimate: Sendable, Hashable {
     package var keyspace: String
     package var table: String
     package var rangeType: RangeType
-    /// Not in the range itself.
+    /// Exclusive.
     package var rangeStart: Token
     package var rangeEnd: Token
     package var meanPartitionByteCount: Int64

@@ -1,6 +1,6 @@
 internal import DataModel
 
-/// The tables of keyspace `system`, in Cassandra 5.0's form.
+/// The tables of the `system` keyspace, as Cassandra 5.0 defines them.
 enum SystemKeyspaceTables {
     static let computed: [TableDefinition] =
         [local, peers, peersV2, sizeEstimates, tableEstimates, builtIndexes] + views
@@ -52,7 +52,7 @@ enum SystemKeyspaceTables {
         regular: [("mean_partition_size", .bigint), ("partitions_count", .bigint)]
     ).build()
 
-    /// Whether a table's rows are made of `SystemContext.sizeEstimates`.
+    /// Returns whether a table's rows come from `SystemContext.sizeEstimates`.
     static func holdsEstimates(_ table: TableDefinition) -> Bool {
         table.id == sizeEstimates.id || table.id == tableEstimates.id
     }
@@ -65,7 +65,7 @@ enum SystemKeyspaceTables {
 
     static let stored: [TableDefinition] = work + activity + ranges + legacy
 
-    /// What the node has begun and must finish.
+    /// Tables that record work in progress.
     private static let work: [TableDefinition] = {
         var batches = make(
             "batches", "batches awaiting replay", partition: [("id", .timeuuid)],
@@ -110,7 +110,7 @@ enum SystemKeyspaceTables {
         return paxos.build()
     }()
 
-    /// What the node has done.
+    /// Tables that record past activity.
     private static let activity: [TableDefinition] = {
         var compactions = make(
             "compaction_history", "week-long compaction history", partition: [("id", .timeuuid)],
@@ -157,7 +157,7 @@ enum SystemKeyspaceTables {
             regular: [("status_replicated", .boolean)]),
     ].map { $0.build() }
 
-    /// Forms of earlier releases, which old tools still read.
+    /// Tables of earlier Cassandra releases, which old tools still read.
     private static let legacy: [TableDefinition] = [
         make(
             "peer_events", "events related to peers", partition: [("peer", .inet)],

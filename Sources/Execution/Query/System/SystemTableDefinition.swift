@@ -1,9 +1,9 @@
 internal import DataModel
 internal import Primitives
 
-/// Makes the definitions of the system's tables.
+/// Builds the definition of a system table.
 ///
-/// Ids follow from the names alone, as Cassandra's do, so that they are the same on every node and in every release.
+/// As in Cassandra, the ID is derived from the names alone, so it is the same on every node and in every release.
 struct SystemTableDefinition {
     let keyspace: String
     let name: String
@@ -12,7 +12,7 @@ struct SystemTableDefinition {
     var clustering: [(String, CQLType)] = []
     var regular: [(String, CQLType)] = []
     var options = TableOptions()
-    /// Columns of earlier releases, which a table made by them may still hold.
+    /// Columns of earlier releases, whose data may still be in a table that they created.
     var deprecated: [(String, CQLType)] = []
 
     init(

@@ -2,9 +2,9 @@ package import Coordination
 package import DataModel
 package import Primitives
 
-/// The keyspaces that the server makes by itself: what is in them, what of it is computed.
+/// The definitions of the system keyspaces, and which of their tables are computed.
 package enum SystemTables {
-    /// All keyspaces of the system, in ascending order of name.
+    /// All system keyspaces, sorted by name.
     package static let keyspaces: [KeyspaceDefinition] = {
         let system = keyspace(
             SystemKeyspaceNames.system, SystemKeyspaceTables.computed + SystemKeyspaceTables.stored)
@@ -38,7 +38,7 @@ package enum SystemTables {
         return distributed
     }()
 
-    /// What a cluster shares from its first moment on: it moves with the ring and is repaired like data of users.
+    /// The initial schema of a new cluster. Its data is streamed and repaired like user data.
     package static let founding: Schema = {
         var schema = Schema()
         schema.keyspaces[distributed.name] = distributed
@@ -46,10 +46,10 @@ package enum SystemTables {
         return schema
     }()
 
-    /// Where this node keeps undelivered updates of materialized views.
+    /// The table of this node's undelivered materialized view updates.
     package static var viewUpdates: TableDefinition { SystemKeyspaceTables.viewUpdates }
 
-    /// Where this node keeps the batches of others.
+    /// The batch log table, in which this node stores other coordinators' batches.
     package static let batches: BatchTable = {
         let table: TableDefinition? = SystemKeyspaceTables.stored.first { $0.name == "batches" }
         func id(_ column: String) -> UInt16 { table?.columns.first { $0.name == column }?.id ?? 0 }
@@ -57,20 +57,20 @@ package enum SystemTables {
             id: table?.id ?? UUID(high: 0, low: 0), mutations: id("mutations"), version: id("version"))
     }()
 
-    /// The tables that are computed, in no order that matters.
+    /// The computed tables, in no particular order.
     package static let computed: [any ComputedTable] =
         NodeTables.all + SchemaTables.all + VirtualTables.all + LiveViews.all + AccessTables.all
 
-    /// Where nodes keep their part of the decisions of lightweight transactions.
+    /// The table of each node's Paxos state for lightweight transactions.
     package static let paxos: TableDefinition = SystemKeyspaceTables.paxos
 
-    /// Whether a table is of the node by itself, and nobody else has what is in it or hears of it.
+    /// Returns whether a table is private to this node, so that its data never reaches another node.
     package static func isOwn(_ table: UUID) -> Bool {
         table != paxos.id
             && keyspaces.contains { $0.isLocal && $0.tables.values.contains { $0.id == table } }
     }
 
-    /// The computed table of these names; nil for a stored one, or none.
+    /// Returns the computed table with this name, or nil if the table is stored or does not exist.
     package static func computedTable(_ keyspace: String, _ table: String) -> (any ComputedTable)? {
         readable.first { $0.definition.keyspace == keyspace && $0.definition.name == table }
     }
@@ -81,17 +81,17 @@ package enum SystemTables {
         computedTable(keyspace, table) != nil
     }
 
-    /// The same schema with the system's keyspaces as this release has them.
+    /// Returns the schema with this release's system keyspaces installed.
     ///
-    /// Local ones replace whatever was there. Replicated ones keep the replication that operators gave them, and get
-    /// the tables that they lack. The epoch stays: nothing is changed that other nodes would have to be told.
+    /// Local keyspaces are replaced. Replicated ones keep the replication that operators gave them, and gain any
+    /// missing tables. The epoch is unchanged, because other nodes need not be notified.
     package static func installed(in schema: Schema) -> Schema {
         var installed: Schema = merged(in: schema)
         installed.version = SchemaCodec.contentVersion(of: installed)
         return installed
     }
 
-    /// As `installed`, with the version that the schema has: to work that out means to read all of it.
+    /// Like `installed`, but keeps the schema's version, because computing it requires reading the entire schema.
     static func merged(in schema: Schema) -> Schema {
         var installed: Schema = schema
         for keyspace in keyspaces {

@@ -2,8 +2,8 @@ internal import DataModel
 
 /// The tables of `system_schema` that ScyllaDB's drivers read from any node that announces shards.
 ///
-/// They have no rows, since no keyspace or table has ScyllaDB's options. They are not part of the schema: tools that
-/// find such a name in a list of tables take the server for ScyllaDB.
+/// They have no rows, because no keyspace or table has ScyllaDB's options. They are not listed in the schema, because
+/// tools that see these names assume that the server is ScyllaDB.
 enum UnlistedTables {
     static let all: [any ComputedTable] = [keyspaces, tables].map { ComputedRows($0) { _ in [] } }
 

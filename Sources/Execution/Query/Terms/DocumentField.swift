@@ -1,16 +1,16 @@
 import CQL
 import DataModel
 
-/// One column of a row that is written as a JSON document.
+/// One column of an INSERT JSON document.
 package struct DocumentField: Sendable {
     let name: String
     let type: CQLType
-    /// All columns of the table: a document that names another one is refused.
+    /// All columns of the table. A document that names any other is rejected.
     let knownNames: Set<String>
-    /// Whether a column that the document leaves out keeps its value; otherwise it becomes null.
+    /// Whether a column that the document omits keeps its value. Otherwise it becomes null.
     let leavesUnset: Bool
 
-    /// The values of all columns in a document.
+    /// Parses a document into its values by column name.
     func parse(_ document: Expression, _ bindings: borrowing Bindings) throws(CQLError) -> [String: JSONValue] {
         guard let bytes = try document.evaluate(bindings).bytes else { throw DocumentField.isNull }
         try bindings.work.add(16 * bytes.count)

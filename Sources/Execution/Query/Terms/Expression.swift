@@ -2,7 +2,7 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// A value of a request, as a plan sees it: bound, null, or left as it was.
+/// A bound value: bytes, null or unset.
 package enum TermValue: Sendable, Equatable {
     case null
     case unset
@@ -16,12 +16,12 @@ package enum TermValue: Sendable, Equatable {
     package var isNull: Bool { self == .null }
 }
 
-/// What an expression is evaluated against: the values of one request, and its idea of now.
+/// The context in which expressions are evaluated: one request's bound values and its current time.
 package struct Bindings: Sendable {
     package var values: [TermValue]
     /// Microseconds since 1970.
     package var nowMicroseconds: Int64
-    /// Makes a time-based identifier that no other request gets.
+    /// Generates unique time UUIDs.
     package var timeUUIDs: TimeUUIDSource?
     var work: WorkMeter = WorkMeter()
     /// The document of an INSERT JSON by column name, once it is parsed.
@@ -45,9 +45,9 @@ package struct Bindings: Sendable {
     }
 }
 
-/// A term whose type is known: what is left to do once values are bound.
+/// A type-checked term, which is evaluated once values are bound.
 package indirect enum Expression: Sendable {
-    /// Nil is null.
+    /// Nil represents null.
     case constant([UInt8]?)
     case marker(Int, ValueValidator, CQLType)
     case list([Expression], column: String)
@@ -64,7 +64,7 @@ package indirect enum Expression: Sendable {
         return false
     }
 
-    /// The index of the marker that this is, nothing else; the hot paths read such values where they lie.
+    /// The marker's index, if the expression is just a bind marker. The hot paths read such values in place.
     package var markerIndex: Int? {
         if case .marker(let index, _, _) = self { return index }
         return nil

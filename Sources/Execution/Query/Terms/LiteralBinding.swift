@@ -2,9 +2,9 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// From a constant as written to the bytes of a value of a known type.
+/// Converts a literal to the bytes of a value of a known type.
 package enum LiteralBinding {
-    /// Nil for null.
+    /// Returns nil for null.
     package static func bytes(of literal: Literal, as type: CQLType, named name: String) throws(CQLError) -> [UInt8]? {
         let kind: LiteralKind
         let word: String
@@ -28,11 +28,11 @@ package enum LiteralBinding {
     }
 }
 
-/// The same for constants that no parser has seen (`StatementOutline`).
+/// Converts constants that have bypassed the parser (`StatementOutline`).
 ///
-/// Hot: once per constant. Texts, whole numbers and blobs allocate nothing.
+/// Hot: runs once per constant. Text, integers and blobs allocate nothing.
 extension LiteralBinding {
-    /// Appends the value of a constant; false where that takes the binder, which also says what is wrong with it.
+    /// Appends the value of a constant. Returns false if it needs the binder, which also reports any error.
     static func append(
         _ text: UnsafeRawBufferPointer, _ kind: LiteralKind, as type: CQLType, to writer: inout ByteWriter
     ) -> Bool {
@@ -43,7 +43,7 @@ extension LiteralBinding {
         case (.string, .text), (.string, .ascii): appendUnquoted(text, to: &writer)
         case (.integer, .int) where text.count <= 9: writer.write(Int32(truncatingIfNeeded: number(text)))
         case (.integer, .bigint) where text.count <= 18: writer.write(number(text))
-        // 'now' is a call.
+        // 'now' is a function call.
         case (.string, .timestamp) where text.count == 3: return false
         default:
             guard text.count <= 64, text.allSatisfy({ $0 < 0x80 && $0 != UInt8(ascii: "'") }),
@@ -64,7 +64,7 @@ extension LiteralBinding {
         guard digits.count.isMultiple(of: 2) else { return false }
         var room: ReservedRoom = writer.room(for: digits.count / 2)
         for index in 0..<(digits.count / 2) {
-            // Letters have the seventh bit, and are worth nine more than their lower four.
+            // Letters have bit 6 set, and their value is their low four bits plus nine.
             let pair = UInt16(littleEndian: digits.loadUnaligned(fromByteOffset: index &* 2, as: UInt16.self))
             let nibbles: UInt16 = (pair & 0x0F0F) &+ (pair >> 6 & 0x0101) &* 9
             room.put(UInt8(truncatingIfNeeded: nibbles << 4 | nibbles >> 8))

@@ -1,13 +1,13 @@
 package import CQL
 import DataModel
 
-/// What the bind markers of a statement stand for, filled in while it is planned and told to clients that prepare it.
+/// The metadata of a statement's bind markers. It is filled in during planning and returned to clients by PREPARE.
 package struct MarkerSpecifications: Sendable {
     private var found: [Int: ColumnSpecification] = [:]
     private let names: [String?]
-    /// For each column of the partition key, the marker that gives it, when one does.
+    /// For each partition key column, the marker that supplies its value, if any.
     package var partitionKeyMarkers: [Int?]
-    /// The work of planning the statement. Copies share it.
+    /// Meters the work of planning the statement. Copies share it.
     let work: WorkMeter = WorkMeter()
     /// Copies share this too.
     let functions: FunctionResolver
@@ -34,7 +34,7 @@ package struct MarkerSpecifications: Sendable {
         partitionKeyMarkers = member.partitionKeyMarkers
     }
 
-    /// Says what the marker at `index` stands for; a named marker shows its own name.
+    /// Records the specification of the marker at `index`. A named marker keeps its own name.
     package mutating func set(_ index: Int, _ specification: ColumnSpecification) {
         guard names.indices.contains(index) else { return }
         var shown = specification
@@ -44,7 +44,7 @@ package struct MarkerSpecifications: Sendable {
 
     package func name(of index: Int) -> String? { names[index] }
 
-    /// All markers; every one must have been reached by now.
+    /// Returns the specifications of all markers. Throws if one has not been recorded.
     package func complete() throws(CQLError) -> [ColumnSpecification] {
         var all: [ColumnSpecification] = []
         for index in names.indices {
@@ -56,7 +56,7 @@ package struct MarkerSpecifications: Sendable {
         return all
     }
 
-    /// The partition key's markers, when every column of the key has one of its own; empty otherwise.
+    /// The indexes of the partition key's markers if every key column has one, otherwise empty.
     package var routingIndexes: [UInt16] {
         var indexes: [UInt16] = []
         for marker in partitionKeyMarkers {

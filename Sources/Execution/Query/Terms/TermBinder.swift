@@ -2,7 +2,7 @@ package import CQL
 package import DataModel
 import Primitives
 
-/// Turns a term as written into an expression of a wanted type, and learns what its bind markers stand for.
+/// Converts a parsed term to an expression of an expected type, and records the types of its bind markers.
 package struct TermBinder {
     package var markers: MarkerSpecifications
     private let table: CompiledTable
@@ -20,7 +20,7 @@ package struct TermBinder {
         ColumnSpecification(keyspace: table.keyspace, table: table.name, name: name, type: type)
     }
 
-    /// Binds a term that must be a value of `type`; `name` is what error texts and the marker's metadata call it.
+    /// Binds a term that must be a value of `type`. `name` is used in error messages and in the marker's metadata.
     package mutating func bind(_ term: Term, to type: CQLType, named name: String) throws(CQLError) -> Expression {
         let expression: Expression = try bindParts(term, to: type, named: name)
         return try TermBinder.folded(expression)
@@ -84,7 +84,7 @@ package struct TermBinder {
 
     private static let now = QualifiedName(name: "current_timestamp")
 
-    /// Refuses a part of a literal that cannot be what it has to be, before its value is looked at.
+    /// Rejects a part of a literal that cannot have the expected type, before its value is examined.
     private func check(_ part: Term, is type: CQLType, _ shown: @autoclosure () -> String) throws(CQLError) {
         guard FunctionArgument(part).fit(to: type) == .none else { return }
         throw .invalid(message: "\(shown()) is not of type \(type.cqlName)")
@@ -137,7 +137,7 @@ package struct TermBinder {
         // A value of a user-defined type may be written as a tuple of its fields.
         var areFields: Bool = fields.count > 1
         if case .literal(let literal)? = fields.first, literal != .null, !areFields, type.kind == .userDefined {
-            // Parentheses around a literal for the whole value change nothing.
+            // Parentheses around a literal for the entire value have no effect.
             do { return try bind(fields[0], to: type, named: name) } catch { areFields = true }
         }
         guard type.kind == .tuple || type.kind == .userDefined && areFields else {
@@ -213,13 +213,13 @@ package struct TermBinder {
         return Expression.calling(function, bound)
     }
 
-    /// Whether a term calls a name that a user-defined function has.
+    /// Returns whether a term calls a name that has a user-defined overload.
     func namesUserFunction(_ term: Term) -> Bool {
         guard case .call(let name, _) = term else { return false }
         return !markers.functions.overloads(of: name, in: table.keyspace).isEmpty
     }
 
-    /// The function that a call means; `token` is that of the statement's table.
+    /// Resolves a call. `token` refers to the partition key of the statement's table.
     private func function(
         _ name: QualifiedName, _ terms: [Term], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -246,7 +246,7 @@ package struct TermBinder {
     ) throws(CQLError) -> ScalarFunction {
         var arguments: [FunctionArgument] = []
         for term in terms {
-            // It takes its type from the parameter.
+            // `from_json` takes its type from the parameter.
             if case .call(let inner, _) = term, ["from_json", "fromjson"].contains(inner.name) {
                 arguments.append(FunctionArgument(term))
             } else {
@@ -257,7 +257,7 @@ package struct TermBinder {
             name, among: overloads, others: name.name == "token" ? [.token(of: table)] : [], arguments,
             receiver: receiver)
         if chosen.user?.definition.isAggregate == true { throw TermBinder.misplacedAggregate }
-        // Plans ask whether it is volatile. A disabled function fails only when it is called.
+        // Compile it now, because plans need to know if it is volatile. A disabled function fails only when called.
         _ = try? chosen.user?.program(markers.work)
         try markers.work.add(0)  // too much work is still an error
         return chosen.user?.normalizing ?? chosen
@@ -288,7 +288,7 @@ package struct TermBinder {
         return try call(function, [left, right])
     }
 
-    /// What is known of an argument before its function is.
+    /// Describes an argument for overload resolution.
     private func argument(_ term: Term) throws(CQLError) -> FunctionArgument {
         let known: FunctionArgument =
             try type(of: term).map { FunctionArgument(text: term.cqlText, type: $0) } ?? FunctionArgument(term)
@@ -297,7 +297,7 @@ package struct TermBinder {
         return known
     }
 
-    /// The type that a term has by itself; nil when only its receiver can tell.
+    /// Returns a term's own type, or nil if only its receiver can determine it.
     package func type(of term: Term) throws(CQLError) -> CQLType? {
         switch term {
         case .hint(let written, _): return try resolver.resolve(written)
@@ -307,7 +307,7 @@ package struct TermBinder {
             return try function(name, arguments, receiver: nil).returnType
         case .operation(let left, let operation, let right):
             let arguments: [FunctionArgument] = [try argument(left), try argument(right)]
-            // Of two constants, and of markers, the receiver tells.
+            // With two untyped operands, or with a marker, the receiver determines the type.
             if arguments.allSatisfy({ $0.type == nil }) || arguments.contains(where: \.isMarker) { return nil }
             return try Arithmetic.function(operation, arguments[0], arguments[1], receiver: nil).returnType
         case .negation(let inner): return try type(of: inner)
@@ -316,7 +316,7 @@ package struct TermBinder {
         }
     }
 
-    /// Evaluates at once what depends on nothing that is bound later.
+    /// Folds an expression whose parts are all constants.
     private static func folded(_ expression: Expression) throws(CQLError) -> Expression {
         let parts: [Expression]
         switch expression {

@@ -2,12 +2,12 @@ package import Environment
 package import Primitives
 import Synchronization
 
-/// Makes time-based identifiers that are unique on this node and ascend on one shard.
+/// Generates time UUIDs that are unique on this node and ascending on each shard.
 ///
-/// Each shard has one of its own, whose random part makes its identifiers differ from those of others. A request takes
-/// its shard's source along to the shards that work for it, at times to several at once.
+/// Each shard has its own source, with distinct random node bits. A request carries its shard's source to the shards
+/// that work for it, sometimes to several concurrently.
 package final class TimeUUIDSource: Sendable {
-    /// Nil when identifiers only follow each other.
+    /// Nil if the UUIDs are consecutive instead of following the clock.
     private let time: (any TimeSource)?
     private let entropy: any Entropy
     private let nodeBits: UInt64
@@ -20,7 +20,7 @@ package final class TimeUUIDSource: Sendable {
         self.nodeBits = entropy.next() | 0x0000_0100_0000_0000
     }
 
-    /// Makes identifiers that follow each other from one moment on, whatever the clock says.
+    /// Creates a source of consecutive UUIDs that start at a given time, independent of the clock.
     package init(from microseconds: Int64, tie: UInt64, entropy: any Entropy) {
         self.time = nil
         self.entropy = entropy
@@ -42,7 +42,7 @@ package final class TimeUUIDSource: Sendable {
 
     func randomSeed() -> UInt128 { UInt128(entropy.next()) << 64 | UInt128(entropy.next()) }
 
-    /// A random identifier, which has nothing to do with time.
+    /// Returns a random (version 4) UUID.
     package func random() -> UUID {
         UUID.version4(high: entropy.next(), low: entropy.next())
     }

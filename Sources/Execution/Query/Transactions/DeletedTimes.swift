@@ -4,9 +4,10 @@ import DataModel
 import Storage
 import Synchronization
 
-/// The timestamps of what a range or partition deletion covers. Its own must exceed them, whatever the clocks say.
+/// The timestamps of the data that a range or partition deletion covers. The deletion's timestamp must exceed them,
+/// regardless of the clocks.
 ///
-/// The rows are not kept, so they may have any size. Those of an earlier attempt count too, which is harmless.
+/// The rows are not retained, so they may have any size. Rows from an earlier attempt count too, which is harmless.
 final class DeletedTimes: Sendable {
     private let found: Mutex<StoredTimes> = Mutex(StoredTimes())
 
@@ -28,8 +29,8 @@ final class DeletedTimes: Sendable {
         }
     }
 
-    /// The first time after these rows, and after those of `pages` that the work writes over. Other rows must not pass a
-    /// timestamp from the future on to it.
+    /// Returns the first timestamp after these rows, and after the rows in `pages` that the work overwrites. Unrelated
+    /// rows must not pass a future timestamp on to it.
     func time(after pages: [MergedPage], of work: PartitionWork) throws -> Int64 {
         let named: StoredTimes = try StoredTimes(pages, rows: Set(try work.clusteringKeys()))
         let next: Int64 = max(

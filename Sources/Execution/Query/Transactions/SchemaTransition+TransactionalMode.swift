@@ -3,7 +3,7 @@ import Cluster
 import DataModel
 
 extension SchemaTransition {
-    /// Refuses a `transactional_mode` that some writes or some nodes would ignore.
+    /// Rejects a `transactional_mode` that some writes or some nodes would ignore.
     func checkTransactionalModes(_ formats: Formats) throws(CQLError) {
         for table in createdTables + alteredTables.map(\.after) where table.options.transactionalMode != .off {
             if table.isCounter || table.isView {

@@ -2,10 +2,10 @@ import CQL
 import DataModel
 
 extension SelectPlan {
-    /// Whether it is read at a serial level, whatever level the request has.
+    /// Whether the table's mode forces a serial read, regardless of the request's consistency level.
     var isSerialByMode: Bool { table.transactionalMode == .full && restrictions.namesPartitions }
 
-    /// The consistency level at which it is read.
+    /// Returns the effective consistency level of the read.
     func level(for context: RequestContext) -> Consistency {
         let asked: Consistency = context.consistency
         guard isSerialByMode, !asked.isSerial, asked != .any, asked != .nodeLocal else { return asked }

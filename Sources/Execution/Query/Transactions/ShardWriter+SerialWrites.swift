@@ -5,7 +5,7 @@ import DataModel
 import Environment
 import Primitives
 
-/// Unconditional writes to tables with a `transactional_mode`. They keep their meaning, and become one serial step.
+/// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
 extension ShardWriter {
     /// - Parameter kind: nil for a single statement.
     func writeSerially(_ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext) async throws
@@ -17,7 +17,7 @@ extension ShardWriter {
         }
         var warnings: [String] = []
         if let kind, works.count > 1 {
-            // Copies, because the mutations get their timestamps later.
+            // Measure copies, because the mutations get their timestamps later.
             var size: BatchSize = BatchSize(limits)
             for var work in works { try size.add(&work) }
             warnings = size.warnings(works, kind)
@@ -70,7 +70,7 @@ extension ShardWriter {
         switch error as? CQLError {
         case .casWriteUnknown(_, let level, let received, let required)?,
             .writeTimeout(_, let level, let received, let required, .compareAndSet, _)?:
-            // The type of a logged batch would promise that it will be applied.
+            // The write type of a logged batch would promise that it will be applied.
             return CQLError.writeTimeout(
                 type == .batch ? .batchLog : type, level, received: Int(received), required: Int(required))
         default: return error

@@ -3,7 +3,7 @@ import DataModel
 
 /// References to what a transaction has read: `row.column`, with fields and elements.
 extension TermBinder {
-    /// Binds one in a condition or a write.
+    /// Binds a reference in a condition or a write.
     mutating func bindReference(_ reference: RowReference, to type: CQLType, named name: String) throws(CQLError)
         -> Expression
     {

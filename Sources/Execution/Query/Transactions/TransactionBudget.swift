@@ -5,23 +5,23 @@ import Environment
 import Storage
 import Synchronization
 
-/// Limits what the reads of one transaction take together. It holds all their pages in memory, and evaluates them without
-/// giving other requests a turn.
+/// Limits the total size of one transaction's reads. It holds all their pages in memory, and evaluates them without
+/// yielding to other requests.
 ///
 /// Shared by the shards of its partitions.
 final class TransactionBudget: Sendable {
     static let byteLimit: Int = 32 << 20
 
-    /// Of the latest attempt of each read.
+    /// The size of the latest attempt of each read.
     private let byteCounts: Mutex<(reads: [Int], total: Int)> = Mutex(([], 0))
     private let time: any TimeSource
 
     init(_ time: any TimeSource) { self.time = time }
 
-    /// The end of an evaluation that begins now. USING TIMEOUT does not extend it, since it holds up a whole shard.
+    /// Returns the deadline for an evaluation starting now. It blocks a shard, so USING TIMEOUT does not extend it.
     func beginTurn() -> Deadline { Deadline(.seconds(2), time) }
 
-    /// A read whose pages count.
+    /// Returns a read whose pages count against the budget.
     func read(_ firstPage: PageRequest, isEnough: @escaping @Sendable ([MergedPage]) throws -> Bool) -> PartitionRead {
         let index: Int = byteCounts.withLock { counts in
             counts.reads.append(0)

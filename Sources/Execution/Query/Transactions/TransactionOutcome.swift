@@ -5,8 +5,8 @@ import Primitives
 
 /// The stored result of a transaction with an ID, which a retry returns instead of running again.
 ///
-/// It is the Paxos decision of a partition without rows, which takes part in the transaction like any other. The partition
-/// belongs to the first table that the transaction writes, and its key is made of the ID and the role.
+/// It is the Paxos decision of a partition without rows, which takes part in the transaction like any other. The
+/// partition belongs to the first table that the transaction writes, and its key consists of the ID and the role.
 ///
 ///     outcome := digest of the request (16) · row count u32 · rows as in the native protocol
 struct TransactionOutcome {

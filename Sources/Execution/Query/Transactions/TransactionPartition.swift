@@ -5,9 +5,9 @@ import Environment
 import Primitives
 import Storage
 
-/// What one transaction reads of one partition, and the mutation that its writes make of that.
+/// One transaction's reads of one partition, and the mutation that its writes produce from them.
 ///
-/// Single rows, whether selected or written over, share the first read. Every range has a read of its own.
+/// Single rows, whether selected or overwritten, share the first read. Each range has a separate read.
 struct TransactionPartition {
     /// One write in this partition.
     struct Step {
@@ -25,7 +25,7 @@ struct TransactionPartition {
     let key: [UInt8]
     /// The clustering keys of the first read.
     var rows: [[UInt8]] = []
-    /// The further reads of SELECTs.
+    /// The range reads of SELECTs.
     var ranges: [PartitionRead] = []
     /// The writes of each branch.
     var steps: [[Step]]
@@ -66,11 +66,11 @@ struct TransactionPartition {
         return MergedPage(pages: [page], covered: nil)
     }
 
-    /// Executes the writes of a branch in their order. Each sees the earlier ones, and wins over them.
+    /// Executes the writes of a branch in order. Each sees the earlier ones and supersedes them.
     ///
     /// - Parameters:
-    ///   - bindings: with the values of the variables.
-    ///   - earliest: the timestamp, unless what is written over has a later one.
+    ///   - bindings: includes the values of the variables.
+    ///   - earliest: the timestamp to use, unless the overwritten data has a later one.
     /// - Returns: the mutation, which may be empty, and the statements with all their values.
     func write(
         branch: Int, over found: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, earliest: Int64,
@@ -83,7 +83,7 @@ struct TransactionPartition {
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {
             whole.steps[index] = try bound(step, to: bindings, current)
-            // Ten list places fit a microsecond. The last must not be after the timestamp, which the next write exceeds.
+            // Ten list paths fit in a microsecond. The last must not pass the timestamp, which the next write exceeds.
             let listPlaces: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPlaceCount() / 10)
             var own: PartitionWork = PartitionWork(table: table, key: key, steps: [whole.steps[index]])
@@ -105,7 +105,7 @@ struct TransactionPartition {
         return (try whole.encoded(after: image), whole.steps)
     }
 
-    /// In the units of `WorkMeter`. A deletion of a range or partition passes over all rows.
+    /// The cost in `WorkMeter` units. A range or partition deletion visits all rows.
     private static func work(ofMerging change: StoredPartition, into current: StoredPartition) -> Int {
         let isWide: Bool = !change.deletion.isNone || !change.ranges.isEmpty
         let perRow: Int = 512 + 32 * (current.ranges.count + change.ranges.count)

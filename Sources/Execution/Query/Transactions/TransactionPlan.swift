@@ -45,7 +45,7 @@ package struct TransactionPlan: Sendable {
                 let values: ([UInt8]?, [UInt8]?) = (
                     try Condition.value(left, bindings), try Condition.value(right, bindings)
                 )
-                // Unlike in a conditional write, no comparison with null holds.
+                // Unlike in a lightweight transaction, any comparison with null is false.
                 guard let first = values.0, let second = values.1 else { return false }
                 return Filter.holds(comparison, ComparableForm(type).order(first.span.bytes, second.span.bytes))
             }
@@ -63,18 +63,18 @@ package struct TransactionPlan: Sendable {
     let answer: Answer
     let metadata: ResultMetadata
     let branches: [Branch]
-    /// Bind markers and `TransactionValues` together.
+    /// The number of bind markers plus `TransactionValues` slots.
     let slotCount: Int
     let maskedUses: [TransactionValues.Value]
 
-    /// Those of the variables, and then that of the answer.
+    /// The SELECTs of the variables, followed by that of the result.
     var selects: [SelectPlan] {
         guard case .select(let last) = answer else { return variables.map(\.select) }
         return variables.map(\.select) + [last]
     }
 
     var writes: [Write] { branches.flatMap(\.writes) }
-    /// One for each statement, in their order.
+    /// The table of each statement, in order.
     package var tables: [CompiledTable] { selects.map(\.table) + writes.map(\.plan.table) }
     package var isReadOnly: Bool { branches.isEmpty }
 }

@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// Plans a transaction: its statements as usual, and the rules that let all keys be known before anything is read.
+/// Plans a transaction: each statement as usual, plus the rules that make all keys known before anything is read.
 struct TransactionPlanner {
     private let preparer: StatementPreparer
     private let markerCount: Int
@@ -158,7 +158,7 @@ struct TransactionPlanner {
         }
     }
 
-    /// Each marker in the operand gets a copy, so it has to be short.
+    /// The name is copied for each marker in the operand, so it has to be short.
     private static func name(ofOperandBeside other: Term) -> String {
         guard case .reference = other, other.cqlText.utf8.count <= 100 else { return "[condition]" }
         return other.cqlText

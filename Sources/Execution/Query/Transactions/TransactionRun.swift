@@ -8,9 +8,9 @@ import Storage
 
 /// One execution of a transaction: finds its partitions, and evaluates it on what `TransactionCoordinator` has read.
 ///
-/// Confined to the executor's loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because it is confined to the executor's event loop.
 final class TransactionRun: @unchecked Sendable {
-    /// Where the rows of one partition of a SELECT are.
+    /// The location of a SELECT's rows for one partition.
     private enum Source {
         case row(partition: Int, clustering: [UInt8])
         case range(partition: Int, read: Int)
@@ -26,7 +26,7 @@ final class TransactionRun: @unchecked Sendable {
     private let text: String
     private let executor: ShardExecutor
     private let context: RequestContext
-    /// As the client sent it.
+    /// The context as the client sent it.
     private let sentContext: RequestContext
     private let levels: DecisionLevels
     private let budget: TransactionBudget
@@ -35,12 +35,12 @@ final class TransactionRun: @unchecked Sendable {
     private let outcome: TransactionOutcome?
     private var selects: [(select: TransactionSelect, sources: [Source])] = []
     private var partitions: [TransactionPartition] = []
-    /// The rows and ranges that all statements name, and the bytes of their keys.
+    /// The number of rows and ranges that all statements select, and the size of their keys.
     private var slices: (count: Int, byteCount: Int) = (0, 0)
     private var indexes: [PartitionWork.Place: Int] = [:]
 
     static let partitionLimit: Int = 64
-    /// Each partition stores all keys.
+    /// Limited because each participating partition stores all keys.
     static let keyByteLimit: Int = 64 << 10
     static let sliceLimit: Int = 10_000
     static let writeByteLimit: Int = 16 << 20
@@ -312,7 +312,7 @@ final class TransactionRun: @unchecked Sendable {
         }
     }
 
-    /// The codes are those of a conditional write. Before protocol v5, only the message tells two of the cases apart.
+    /// Uses the error codes of a lightweight transaction. Before protocol v5, only the message separates two cases.
     private func told(_ failure: CoordinationFailure) -> CQLError {
         let error: CQLError = executor.coordination.view.cqlError(failure)
         func message(_ type: WriteType) -> String {
@@ -351,14 +351,14 @@ extension TransactionRequest {
 }
 
 extension RequestContext {
-    /// The consistency level is that of the commit, as in a conditional write. A serial one asks for nothing more.
+    /// As in a lightweight transaction, the consistency level applies to the commit. A serial level commits at ANY.
     fileprivate var ofTransaction: RequestContext {
         var own: RequestContext = self
         if consistency.isSerial { (own.serialConsistency, own.consistency) = (consistency, .any) }
         return own
     }
 
-    /// As the reads of a transaction are executed.
+    /// The context in which a transaction's reads execute.
     var ofTransactionReads: RequestContext {
         var own: RequestContext = ofTransaction
         (own.consistency, own.pageSize, own.pagingState) = (own.serialConsistency, -1, nil)

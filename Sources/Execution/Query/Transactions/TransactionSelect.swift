@@ -5,9 +5,9 @@ import Environment
 import Primitives
 import Storage
 
-/// One SELECT of a running transaction: what it needs read, and its rows once the pages are there.
+/// One SELECT of a running transaction: the reads that it needs, and its rows once the pages have arrived.
 struct TransactionSelect: Sendable {
-    /// The form that the client may see.
+    /// The plan, with the column masks that apply to the client.
     let plan: SelectPlan
     private let bindings: Bindings
     private let context: RequestContext
@@ -24,7 +24,7 @@ struct TransactionSelect: Sendable {
         (tombstones, host) = (TombstoneLimit(plan.table, context, executor.node), executor.host)
     }
 
-    /// One for each partition, with all columns.
+    /// Returns one command per partition, each for all columns.
     func commands() throws -> [ReadCommand] {
         try makeRead().commands.map { (command: ReadCommand) in
             ReadCommand(partitions: command.partitions, slices: command.slices, isReversed: command.isReversed)
@@ -76,7 +76,7 @@ struct TransactionSelect: Sendable {
         }
     }
 
-    /// Each has a meter of its own, since it may run on another shard, and once for each attempt.
+    /// Each read has its own work meter, because it may run on another shard, and runs once per attempt.
     private func makeRead() throws -> SelectRead {
         var own: Bindings = bindings
         own.work = WorkMeter()

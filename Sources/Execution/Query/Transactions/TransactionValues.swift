@@ -1,16 +1,16 @@
 import CQL
 import DataModel
 
-/// The values that a transaction reads for its conditions and writes. Each gets a slot behind the bind markers, so that
+/// The values that a transaction reads for its conditions and writes. Each gets a slot after the bind markers, so that
 /// expressions use them like bound values.
 ///
-/// Used by one planner; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because only one planner uses it.
 final class TransactionValues: @unchecked Sendable {
     struct Value: Sendable {
         let slot: Int
         let type: CQLType
         let table: CompiledTable
-        /// One of the masked columns that it is made of.
+        /// One of the masked columns from which it is computed.
         let maskedColumn: CompiledColumn?
 
         var expression: Expression { .marker(slot, ValueValidator(type), type) }
@@ -24,15 +24,15 @@ final class TransactionValues: @unchecked Sendable {
 
     private(set) var variables: [TransactionPlan.Variable] = []
     private(set) var slotCount: Int
-    /// What conditions and writes use of masked columns.
+    /// The values from masked columns that conditions and writes use.
     private(set) var maskedUses: [Value] = []
-    /// For each variable, by the names of its columns.
+    /// The values of each variable, by column name.
     private var values: [[String: Value]] = []
     private var indexes: [String: Int] = [:]
     private let slotLimit: Int
     private var storedValues: [StoredValue] = []
 
-    /// Of all LET assignments together.
+    /// The maximum number of columns across all LET assignments.
     private static let columnLimit: Int = 10_000
 
     init(markerCount: Int) {
@@ -96,7 +96,7 @@ final class TransactionValues: @unchecked Sendable {
         let right: Expression = try binder.bind(operand, to: type, named: column.name)
         storedValues.append(StoredValue(slot: slotCount, column: column))
         slotCount += 1
-        // The result would be null, and delete the column.
+        // A null operand would make the result null, which would delete the column.
         let checked: ScalarFunction = ScalarFunction(
             function.name, function.argumentTypes, returns: function.returnType
         ) {

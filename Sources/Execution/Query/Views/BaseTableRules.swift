@@ -1,13 +1,13 @@
 import CQL
 import DataModel
 
-/// What materialized views mean for statements about tables.
+/// The rules that materialized views impose on table statements.
 struct BaseTableRules {
     typealias Outcome = SchemaChangeApplier.Outcome
 
     let applier: SchemaChangeApplier
 
-    /// Refuses a statement that takes a view for a table, or would leave a view without its base table.
+    /// Rejects a statement that treats a view as a table, or would leave a view without its base table.
     func checkViews(against statement: Statement) throws(CQLError) {
         func table(_ name: QualifiedName) -> TableDefinition? {
             (name.keyspace ?? applier.context.keyspace).flatMap { applier.schema.table($0, name.name) }
@@ -35,7 +35,7 @@ struct BaseTableRules {
         }
     }
 
-    /// Carries the outcome of ALTER TABLE over to the table's views, or refuses it.
+    /// Propagates the outcome of ALTER TABLE to the table's views, or rejects it.
     func updatingViews(after outcome: Outcome) throws(CQLError) -> Outcome {
         guard case .table(let name) = outcome.event.target, let keyspace = outcome.keyspace,
             let old = applier.schema.table(keyspace.name, name), let new = keyspace.tables[name],

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Primitives
 
-/// How a table takes part in materialized views: as a view, as a base table, or not at all.
+/// A table's role in materialized views: a view, a base table, or neither.
 package struct TableViews: Equatable, Sendable {
     /// For a view, the name of its base table.
     private(set) var baseName: String?
@@ -12,7 +12,7 @@ package struct TableViews: Equatable, Sendable {
     private(set) var paddedPositions: [Int] = []
     /// For a base table, its views in ascending order of name.
     private(set) var dependents: [TableDefinition] = []
-    /// Those views whose key can be too long.
+    /// The limits of those views whose key can be too long.
     private(set) var keyLimits: [ViewKeyLimit] = []
 
     package init() {}

@@ -142,6 +142,6 @@ struct ViewChanges {
 }
 
 extension CreateViewStatement {
-    /// Without a keyspace of its own, the base table is in that of the view, whatever the session uses.
+    /// An unqualified base table is in the view's keyspace, regardless of the session's keyspace.
     var baseName: QualifiedName { QualifiedName(keyspace: table.keyspace ?? view.keyspace, name: table.name) }
 }

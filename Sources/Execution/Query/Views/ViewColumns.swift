@@ -32,7 +32,7 @@ struct ViewColumns {
         columns += regulars.map(ViewColumns.regular)
     }
 
-    /// A regular column of the base table as its views have it: without indexes and CHECK constraints.
+    /// Converts a regular column of the base table for a view, dropping its indexes and CHECK constraints.
     static func regular(_ column: ColumnDefinition) -> ColumnDefinition {
         ColumnDefinition(name: column.name, id: column.id, kind: .regular, type: column.type, mask: column.mask)
     }
@@ -77,7 +77,7 @@ struct ViewColumns {
         columns.append(column)
     }
 
-    /// Each base row must have at most one view row, and one cell must decide which.
+    /// Each base row must have at most one view row, and a single cell must determine which.
     private func checkKey(against base: TableDefinition) throws(CQLError) {
         let missing: [String] = (base.partitionKey + base.clustering).filter { !columns.contains($0) }.map(\.name)
         guard missing.isEmpty else {

@@ -8,7 +8,7 @@ struct ViewFilter {
 
     let base: CompiledTable
     private var binder: TermBinder
-    /// All terms share its limit on work.
+    /// All terms share its work meter.
     private let bindings: Bindings = Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil)
 
     init(on table: TableDefinition, in keyspace: KeyspaceDefinition, functions: FunctionCatalog = FunctionCatalog()) {
@@ -24,7 +24,7 @@ struct ViewFilter {
             let table = keyspace.tables[statement.table.name]
         else { return [] }
         var filter: ViewFilter = ViewFilter(on: table, in: keyspace, functions: FunctionCatalog().following(schema))
-        // An invalid clause is refused when the statement is applied, before any function runs.
+        // An invalid clause is rejected when the statement is applied, before any function runs.
         _ = try? filter.checkedFilters(of: statement)
         return filter.binder.markers.functions.uses.called
     }

@@ -2,12 +2,12 @@ import CQL
 import DataModel
 import Primitives
 
-/// Refuses a base row whose values are too long for the primary key of one view.
+/// Rejects a base row whose values are too long for the primary key of one view.
 struct ViewKeyLimit: Equatable, Sendable {
     private let viewName: String
     private let keyColumnID: UInt16?
     private let partitionCount: Int
-    /// For each column of the view's primary key, its position in that of the base table; nil for the regular column.
+    /// The position of each view key column in the base table's primary key, or nil for the regular column.
     private let sources: [Int?]
 
     /// What each component adds to a composite partition key: its length and a terminator.
@@ -45,7 +45,7 @@ struct ViewKeyLimit: Equatable, Sendable {
         for source in sources {
             let value: [UInt8]? =
                 if let source { values.dropFirst(source).first } else { cells.last { $0.column == keyColumnID }?.value }
-            // The write then gives the row no new key in this view.
+            // Without a value, the write gives the row no new key in this view.
             guard let value else { return }
             byteCounts.append(value.count)
         }

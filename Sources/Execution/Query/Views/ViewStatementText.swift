@@ -1,6 +1,6 @@
 package import DataModel
 
-/// The text of a materialized view for DESCRIBE, which is Cassandra 5.0's, and for snapshots.
+/// The CQL text of a materialized view for snapshots and for DESCRIBE, where it matches Cassandra 5.0.
 package enum ViewStatementText {
     private static let commentStart: [UInt8] = Array("-- ".utf8)
     private static let layoutHeading: String = "-- The SSTables of this materialized view have this layout:"
@@ -37,8 +37,8 @@ package enum ViewStatementText {
             """
     }
 
-    /// The `schema.cql` of a table or view. That of a view begins with a comment that describes it as a table, so that
-    /// tools can read its SSTables without the base table, which may have been dropped already.
+    /// Returns the `schema.cql` of a table or view. For a view it starts with a comment that describes the view as a
+    /// table, so that tools can read its SSTables without the base table, which may already have been dropped.
     package static func snapshot(of table: TableDefinition, in schema: Schema?) -> String {
         let layout: String = CreateStatementText.whole(table)
         guard table.isView else { return layout }
@@ -49,7 +49,7 @@ package enum ViewStatementText {
         return String(decoding: comment, as: UTF8.self) + "\n\n" + (statement ?? "")
     }
 
-    /// The statements in that comment; nil for any other text.
+    /// Returns the statements in a view snapshot's leading comment, or nil for any other text.
     package static func layout(inSnapshot text: String) -> String? {
         guard text.hasPrefix(layoutHeading) else { return nil }
         var (rest, layout): (ArraySlice<UInt8>, [UInt8]) = (ArraySlice(text.utf8), [])

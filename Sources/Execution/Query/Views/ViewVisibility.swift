@@ -3,9 +3,9 @@ import Primitives
 
 /// Decides whether clients see a reconciled row of a materialized view (docs/formats/views.md, Rows).
 enum ViewVisibility: Sendable {
-    /// The view has the primary key columns of its base table. Liveness cells stand for unselected columns.
+    /// The view's key has only the base table's primary key columns. Liveness cells represent unselected columns.
     case anyCell
-    /// The view's key has a regular column of the base table, whose liveness cell alone decides.
+    /// The view's key includes a regular column of the base table, whose liveness cell alone determines visibility.
     case keyCell
 
     /// - Parameter isLive: whether the marker or a selected column is live.

@@ -42,7 +42,7 @@ enum ViewWhereText {
     /// Turns calls such as `system."_add"` into operators again, so that the output of DESCRIBE can be run.
     static func withOperators(_ relation: Relation) -> Relation { rewriting(relation, asOperator) }
 
-    /// - Parameter names: the new names of columns, by their old ones.
+    /// - Parameter names: maps old column names to new ones.
     static func renaming(_ names: [String: String], in text: String) throws(CQLError) -> String {
         let relations: [Relation] = try parse(text).map { relation in
             switch relation.subject {
