@@ -1,12 +1,13 @@
 package import DataModel
 
-/// The forms of everything that nodes store and send, counted together: one number for files, messages and the cluster's
-/// metadata (docs/formats/README.md has the list).
+/// The version of all formats that nodes store and send: one number for files, messages and cluster metadata.
+/// docs/formats/README.md has the list.
 ///
-///     each release knows all up to its newest ─▶ the cluster writes what all of its nodes know ─▶ when all know more, it
-///     goes on to that, once and for good
+///     each release supports all versions up to its newest ─▶ the cluster writes the version that all nodes support
+///     ─▶ when all nodes support a newer version, the cluster switches to it permanently
 ///
-/// Whoever changes what an earlier release has to read adds a number, and has the new form written from there on only.
+/// A change to anything that an earlier release must read needs a new version, and is written only from that version
+/// on.
 package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     package let rawValue: UInt16
 
@@ -14,21 +15,21 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
         self.rawValue = rawValue
     }
 
-    /// Those of the first release, and of each that says nothing of formats.
+    /// The version of the first release, and of any node that announces no version.
     package static let first = Formats(rawValue: 1)
-    /// A column that was dropped at a given time and comes back has what was written after it.
+    /// A column that is dropped and added again keeps the data written after the drop timestamp.
     package static let returningColumns = Formats(rawValue: 2)
     /// Nodes have names.
     package static let nodeNames = Formats(rawValue: 2)
-    /// There are roles, with what they may do.
+    /// Roles and their permissions exist.
     package static let roles = Formats(rawValue: 3)
-    /// Columns of tables have masks.
+    /// Columns can have masks.
     package static let columnMasks = Formats(rawValue: 3)
-    /// SSTables have packed blocks and filters in parts.
+    /// SSTables have packed blocks and partitioned filters.
     package static let packedFiles = Formats(rawValue: 3)
-    /// Pages of reads may leave out rows of which nothing is alive.
+    /// Read pages may omit rows that have no live data.
     package static let liveRows = Formats(rawValue: 3)
-    /// Columns of tables have indexes.
+    /// Columns can have indexes.
     package static let indexes = Formats(rawValue: 4)
     /// A change of replication is a ring change, and the metadata records which ranges changed owners without streaming.
     package static let replicationChanges = Formats(rawValue: 5)
@@ -54,7 +55,7 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let exactViewKeys: Formats = Formats(rawValue: 9)
     /// Tables have change logs, and their mutations carry change stamps.
     package static let changeFeeds: Formats = Formats(rawValue: 10)
-    /// A ring change records which nodes it may go on without.
+    /// A ring change records which nodes it may proceed without.
     package static let absentNodes: Formats = Formats(rawValue: 11)
     /// Paxos values can be the intents and outcomes of transactions.
     package static let transactions: Formats = Formats(rawValue: 12)
@@ -67,7 +68,7 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     /// Indexes can have analyzers, and replicas search and rank by them.
     package static let textIndexes: Formats = Formats(rawValue: 14)
 
-    /// The newest that this release knows.
+    /// The newest version that this release supports.
     package static let newest: Formats = textIndexes
 
     package static func needed(for view: ViewDefinition) -> Formats {
@@ -78,7 +79,7 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
 
     package var description: String { "\(rawValue)" }
 
-    /// As gossip has it.
+    /// Parses the gossip representation.
     init?(_ text: String) {
         guard let number = UInt16(text), number > 0 else { return nil }
         self.init(rawValue: number)

@@ -1,29 +1,29 @@
-/// How far the cluster is with an upgrade, as one node sees it: which formats it writes, which its nodes know, and for whom
-/// it waits before it goes on to newer ones.
+/// The progress of an upgrade as one node sees it: the format version that the cluster writes, the versions that the
+/// nodes support, and the nodes that block the switch to a newer version.
 ///
-/// A pure value. All nodes see the same once they have heard from each other.
+/// A pure value. All nodes see the same status once gossip has converged.
 package struct UpgradeStanding: Sendable {
     package struct Node: Sendable {
         package let member: Member
         package let isUp: Bool
-        /// The newest that it knows; nil when this node has not heard it yet.
+        /// The newest version that the node supports, or nil if it has not arrived through gossip yet.
         package let formats: Formats?
-        /// Nil for releases that do not tell theirs.
+        /// Nil for releases that do not announce their version.
         package let release: String?
-        /// When it started, in seconds since 1970.
+        /// The node's start time, in seconds since 1970.
         package let startedSeconds: Int64
     }
 
-    /// What the cluster writes.
+    /// The version that the cluster writes.
     package let written: Formats
-    /// All that have not left, ascending by id.
+    /// All nodes that have not left, sorted by ID.
     package let nodes: [Node]
 
     package init(_ metadata: ClusterMetadata, told: [EndpointState], isUp: (NodeID) -> Bool) {
         self.written = metadata.formats
         self.nodes = metadata.members.filter { $0.state != .left }.map { member in
             let state: EndpointState? = told.first { $0.id == member.id }
-            // A node tells everything about itself at once: one that has told its release and no formats knows the first.
+            // A node announces all its states together, so a release without a format version means the first version.
             let formats: Formats? = state?[.formats].flatMap { Formats($0) }
             return Node(
                 member: member, isUp: isUp(member.id),
@@ -32,34 +32,34 @@ package struct UpgradeStanding: Sendable {
         }
     }
 
-    /// The newest formats that any node knows.
+    /// The newest version that any node supports.
     package var newest: Formats { nodes.compactMap(\.formats).reduce(written, max) }
 
-    /// Those that keep the cluster from the newest formats: nodes that are down, and nodes that do not know them.
+    /// The nodes that block the newest version because they are down or do not support it.
     package var waitingFor: [Node] {
         newest == written ? [] : nodes.filter { !$0.isUp || ($0.formats ?? .first) < newest }
     }
 
-    /// What the cluster can go on to; nil when it writes already what all know, or a node is down: it may come back with
-    /// another release.
+    /// The version that the cluster can switch to. Nil if it already writes the newest common version, or if a node is
+    /// down, because that node may come back with another release.
     package var next: Formats? {
         guard nodes.allSatisfy(\.isUp), let common = nodes.map({ $0.formats ?? .first }).min(), common > written
         else { return nil }
         return common
     }
 
-    /// When it does so, in seconds since 1970: a while after the last start of a node, so that each can still go back to
-    /// the release before.
+    /// Returns the time of the switch, in seconds since 1970. It is `delay` after the latest node start, so that each
+    /// node can still be rolled back to the previous release.
     package func dueSeconds(after delay: Duration) -> Int64? {
         guard next != nil, let last = nodes.map(\.startedSeconds).max() else { return nil }
         let (sum, isTooLate) = last.addingReportingOverflow(delay.components.seconds)
         return isTooLate ? .max : sum
     }
 
-    /// The node that has the step decided, so that nobody is in anybody's way.
+    /// The only node that proposes the switch, so that proposals do not contend.
     package var decider: NodeID? { nodes.first { $0.member.state == .normal }?.member.id }
 
-    /// The metadata after the step; nil when the cluster is not any more as it was looked at.
+    /// Returns the metadata after the switch, or nil if the cluster has changed since this status was computed.
     package func goingOn(from metadata: ClusterMetadata) -> ClusterMetadata? {
         guard let next, metadata.formats < next,
             metadata.members.filter({ $0.state != .left }).map(\.id) == nodes.map(\.member.id)

@@ -1,7 +1,7 @@
-/// What a value that a node tells about itself is about.
+/// The key of a value that a node publishes through gossip.
 ///
-/// The numbers and names are those of Cassandra, whose `gossipinfo` people and scripts read. A number that is not known
-/// here comes from a node of a later version and is passed on untouched.
+/// The numbers and names match Cassandra's, because users and scripts read the output of `gossipinfo`. An unknown
+/// number comes from a newer node and is forwarded unchanged.
 package struct ApplicationState: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     package let rawValue: UInt8
 
@@ -26,11 +26,11 @@ package struct ApplicationState: RawRepresentable, Hashable, Comparable, Sendabl
     package static let diskUsage = ApplicationState(rawValue: 19)
     /// The epoch of the metadata that the node has applied.
     package static let metadataEpoch = ApplicationState(rawValue: 128)
-    /// What the node cannot do at present (`NodeCondition`).
+    /// What the node currently cannot do (`NodeCondition`).
     package static let condition = ApplicationState(rawValue: 129)
-    /// The newest formats that the node knows (`Formats`).
+    /// The newest format version that the node supports (`Formats`).
     package static let formats = ApplicationState(rawValue: 130)
-    /// Its release of Martlet; `releaseVersion` is that of Cassandra, for drivers.
+    /// The node's Martlet release. `releaseVersion` is the Cassandra version that drivers see.
     package static let martletRelease = ApplicationState(rawValue: 131)
 
     private static let names: [String] = [
@@ -56,14 +56,14 @@ package struct ApplicationState: RawRepresentable, Hashable, Comparable, Sendabl
     }
 }
 
-/// A sign of life: which life of the node it is of, and when in it, by the node's own monotonic clock.
+/// A node's generation and a time within that generation, on the node's own monotonic clock.
 package struct Heartbeat: Hashable, Comparable, Sendable {
-    /// Larger with every start of the node.
+    /// Increases with every start of the node.
     package var generation: Int32
-    /// Milliseconds since a moment of that life.
+    /// Milliseconds since a fixed point in this generation.
     package var milliseconds: UInt64
 
-    /// No node lives this long (about 34 years), and sums of it and a time do not overflow.
+    /// About 34 years: longer than any uptime, and small enough that adding a time to it cannot overflow.
     package static let maximumMilliseconds: UInt64 = 1 << 40
 
     package init(generation: Int32, milliseconds: UInt64) {
@@ -76,9 +76,9 @@ package struct Heartbeat: Hashable, Comparable, Sendable {
     }
 }
 
-/// What is known about a node from its own mouth.
+/// The gossip state that a node has published about itself.
 package struct EndpointState: Hashable, Sendable {
-    /// One value that the node tells about itself.
+    /// One application state of the node.
     package struct Entry: Hashable, Sendable {
         package let key: ApplicationState
         package let value: String
@@ -86,15 +86,15 @@ package struct EndpointState: Hashable, Sendable {
         package let version: UInt32
     }
 
-    /// The most values of a node, and the most bytes of one.
+    /// The maximum number of entries per node, and the maximum size of a value.
     package static let maximumEntryCount = 64
     package static let maximumValueByteCount = 4_096
 
     package let id: NodeID
     package var heartbeat: Heartbeat
-    /// Counts the heartbeats and changes of this life.
+    /// Counts the heartbeats and state changes of this generation.
     package var version: UInt32
-    /// Ascending by key.
+    /// Sorted by key.
     package internal(set) var entries: [Entry] = []
 
     package init(id: NodeID, heartbeat: Heartbeat, version: UInt32) {
@@ -107,13 +107,13 @@ package struct EndpointState: Hashable, Sendable {
         entries.first { $0.key == key }?.value
     }
 
-    /// Whether the node has said that it stops.
+    /// Whether the node has announced its shutdown.
     package var hasStopped: Bool { self[.statusWithPort] == EndpointState.stoppedStatus }
 
-    /// The status of a node that stops in an orderly way.
+    /// The status of a node that shuts down cleanly.
     package static let stoppedStatus = "shutdown,true"
 
-    /// The same without what was set at or before `version`.
+    /// Returns the state with only the entries that are newer than `version`.
     func changes(since version: UInt32) -> EndpointState {
         var state = EndpointState(id: id, heartbeat: heartbeat, version: self.version)
         state.entries = entries.filter { $0.version > version }
@@ -129,7 +129,7 @@ package struct EndpointState: Hashable, Sendable {
         }
     }
 
-    /// About how many bytes the state takes in a message.
+    /// The approximate size of the state in a message.
     var estimatedByteCount: Int {
         entries.reduce(48) { $0 + 12 + $1.value.utf8.count }
     }

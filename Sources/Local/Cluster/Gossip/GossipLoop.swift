@@ -1,25 +1,25 @@
 package import Environment
 internal import Primitives
 
-/// Tells the other members what this node knows, and carries out what `GossipState` and `PeerWatch` decide.
+/// Runs the gossip protocol and carries out the decisions of `GossipState` and `PeerWatch`.
 ///
-/// Each second it gives a sign of life and exchanges news with one member that is up, sometimes with one that is down and
-/// sometimes with a seed; each half second it looks who has been silent for too long.
+/// Every second it updates the heartbeat and gossips with one live member, sometimes with a down member and sometimes
+/// with a seed. Every half second it checks for members that have been silent for too long.
 ///
-/// Confined to loop 0: methods may be called from anywhere and go there.
+/// Confined to loop 0. Methods may be called from anywhere and hop to that loop.
 ///
-/// `Sendable` is unchecked because everything that changes does so on loop 0.
+/// `Sendable` is unchecked because all mutation happens on loop 0.
 package final class GossipLoop: @unchecked Sendable {
     package struct Settings: Sendable {
-        /// (`phi_convict_threshold`)
+        /// `phi_convict_threshold`.
         package var phiThreshold: Double = 8
-        /// How long an exchange or a question may take.
+        /// The timeout of an exchange or a ping.
         package var answerTimeout: Duration = .seconds(1)
 
         package init() {}
     }
 
-    /// What happened since the start.
+    /// Totals since startup.
     package struct Counters: Hashable, Sendable {
         package var rounds = 0
         package var failedExchanges = 0
@@ -28,11 +28,11 @@ package final class GossipLoop: @unchecked Sendable {
         package var strangersRefused = 0
     }
 
-    /// Why a message is refused: its sender is no member, or this node does not gossip now.
+    /// Rejection codes: the sender is not a member, or gossip is stopped on this node.
     private static let refusesStranger: UInt16 = 1
     private static let refusesWhileStopped: UInt16 = 2
     private static let halfRound: Duration = .milliseconds(500)
-    /// A goodbye is said this often, and each time waited for this long: a stop takes no longer than their product.
+    /// The number of attempts to announce a shutdown, and the timeout of each. Their product bounds the time to stop.
     private static let goodbyeCount = 3
     private static let goodbyeTimeout: Duration = .milliseconds(250)
 
@@ -48,7 +48,7 @@ package final class GossipLoop: @unchecked Sendable {
     private var state: GossipState
     private var watch: PeerWatch
     private var generator: SeededGenerator
-    /// Without the local node and those that have left, ascending.
+    /// Sorted. Excludes the local node and nodes that have left.
     private var peers: [NodeID] = []
     private var seeds: [NodeID] = []
     private var isRunning = false
@@ -56,9 +56,9 @@ package final class GossipLoop: @unchecked Sendable {
     private var listeners: [@Sendable (NodeID, ApplicationState, String) -> Void] = []
     private var counters = Counters()
 
-    /// Names the handlers of gossip's verbs; nothing is sent before `start`.
+    /// Registers the handlers of the gossip verbs. Nothing is sent before `start`.
     ///
-    /// - Parameter generation: larger than at any start before.
+    /// - Parameter generation: must be larger than at any previous start.
     package init(
         local: NodeID, generation: Int32, host: Host, messenger: any Messenger, liveness: Liveness,
         settings: Settings = Settings()
@@ -77,11 +77,11 @@ package final class GossipLoop: @unchecked Sendable {
         register()
     }
 
-    // MARK: What the node tells
+    // MARK: Local state
 
-    /// Takes who the members are; gossip itself never decides that. Those that have left are not gossiped with.
+    /// Sets the members. Gossip never decides membership, and ignores members that have left.
     ///
-    /// - Parameter seeds: addresses at which members are told news more often than others.
+    /// - Parameter seeds: the addresses of members that are gossiped with more often than others.
     package func setMembers(_ members: [Member], seeds seedAddresses: [SocketAddress] = []) {
         onLoop { [self] in
             let present: [Member] = members.filter { $0.state != .left && $0.id != local }
@@ -93,12 +93,12 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    /// Tells the others a value of this node.
+    /// Publishes an application state of this node.
     package func publish(_ key: ApplicationState, _ value: String) {
         onLoop { [self] in state.set(key, value) }
     }
 
-    /// A connection to a member ended unexpectedly: it is asked at once.
+    /// Pings a member immediately after a connection to it has closed unexpectedly.
     package func connectionBroke(_ id: NodeID) {
         onLoop { [self] in
             guard isRunning else { return }
@@ -106,12 +106,12 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    /// Adds somebody who is told, on loop 0, each value that another member has changed.
+    /// Adds a listener that is called on loop 0 whenever an application state of another member changes.
     package func listen(_ listener: @escaping @Sendable (NodeID, ApplicationState, String) -> Void) {
         onLoop { [self] in listeners.append(listener) }
     }
 
-    /// Begins to gossip, and says hello to all members.
+    /// Starts gossip and sends a hello to all members.
     package func start() {
         onLoop { [self] in
             guard !isRunning else { return }
@@ -123,7 +123,7 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    /// Says goodbye to all members and stops to gossip; nobody is watched after that. `start` begins again.
+    /// Announces the shutdown to all members, then stops gossip and failure detection. `start` resumes both.
     package func stop() async {
         let farewells: [any BackgroundWork] = await loop.value { [self] in
             guard isRunning else { return [] }
@@ -142,14 +142,14 @@ package final class GossipLoop: @unchecked Sendable {
         for farewell in farewells { await farewell.wait() }
     }
 
-    // MARK: What the node is shown
+    // MARK: Inspection
 
-    /// What is known of every member, the local node included, ascending by node (`nodetool gossipinfo`).
+    /// Returns the state of every member, including the local node, sorted by ID (`nodetool gossipinfo`).
     package func endpoints() async -> [EndpointState] {
         await loop.value { [self] in state.endpoints }
     }
 
-    /// What the detector says of every other member, ascending by node (`nodetool failuredetector`).
+    /// Returns the failure detector's view of every peer, sorted by ID (`nodetool failuredetector`).
     package func health() async -> [PeerWatch.Health] {
         await loop.value { [self] in watch.health(at: time.monotonicNanoseconds) }
     }
@@ -197,7 +197,7 @@ package final class GossipLoop: @unchecked Sendable {
         for id in chosen { exchange(with: id) }
     }
 
-    /// Brings this node and another up to date with each other.
+    /// Exchanges state with a peer in both directions.
     private func exchange(with id: NodeID) {
         let syn: [UInt8] = message(digests: state.digests).bytes
         background.run("gossip exchange", on: loop) { [weak self, messenger, settings] in
@@ -227,7 +227,7 @@ package final class GossipLoop: @unchecked Sendable {
                 merge(answer.states, from: id)
                 carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
             } catch {
-                // It is down, or hears of us from others and asks.
+                // The peer is down, or will learn of this node through gossip and ping it.
             }
         }
     }
@@ -253,12 +253,12 @@ package final class GossipLoop: @unchecked Sendable {
                 _ = try await messenger.request(.goodbye, bytes, to: id, timeout: goodbyeTimeout)
                 return
             } catch {
-                // Said again; who has still not heard it then learns it from others, or from our silence.
+                // Retry. A peer that misses every attempt learns of the shutdown through gossip or failure detection.
             }
         }
     }
 
-    // MARK: What others say
+    // MARK: Incoming messages
 
     private func register() {
         let verbs: [Verb] = [.ping, .hello, .goodbye, .gossipSyn, .gossipAck]
@@ -307,18 +307,18 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    // MARK: Parts
+    // MARK: Internals
 
     private func beat() {
         state.beat(milliseconds: milliseconds)
     }
 
-    /// Since this gossiper was made, which is once in a generation.
+    /// The time since this object was created, which happens once per generation.
     private var milliseconds: UInt64 {
         (time.monotonicNanoseconds &- startedAt) / 1_000_000
     }
 
-    /// A message with a sign of life of this moment.
+    /// Builds a message with the current heartbeat.
     private func message(digests: [GossipDigest] = [], states: [EndpointState] = []) -> GossipMessage {
         let heartbeat = Heartbeat(
             generation: state.own.heartbeat.generation,

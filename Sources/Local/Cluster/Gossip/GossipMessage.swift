@@ -1,6 +1,6 @@
 package import Primitives
 
-/// What gossipers say to each other.
+/// A gossip message.
 ///
 ///     message  := format u8 (1) · heartbeat of the sender · digests · states
 ///     heartbeat := generation i32 · milliseconds u64
@@ -8,17 +8,17 @@ package import Primitives
 ///     states   := count vint · (node (16) · heartbeat · version u32 · count vint · entry*)*
 ///     entry    := key u8 · version u32 · length vint · UTF-8
 ///
-/// One form for all of them. A syn has digests, its answer what is wanted and states, an ack2 states. A hello and its
-/// answer have the state of their sender, a goodbye its last one, a ping and its answer the heartbeat alone.
+/// All verbs use this format. A syn has digests, an ack the wanted digests and states, an ack2 states. A hello, its
+/// response and a goodbye have the sender's state. A ping and its response have only the heartbeat.
 package struct GossipMessage: Hashable, Sendable {
     package var heartbeat: Heartbeat
     package var digests: [GossipDigest] = []
     package var states: [EndpointState] = []
 
     static let format: UInt8 = 1
-    /// The most nodes that a message may speak of.
+    /// The maximum number of nodes in a message.
     package static let maximumNodeCount = 8_192
-    /// The most bytes of a message; the control lane carries no larger one.
+    /// The maximum message size, which is the limit of the control lane.
     package static let maximumByteCount = 1 << 20
 
     package init(heartbeat: Heartbeat, digests: [GossipDigest] = [], states: [EndpointState] = []) {
@@ -43,7 +43,7 @@ package struct GossipMessage: Hashable, Sendable {
         return writer.array()
     }
 
-    /// Reads a message; nothing in it is trusted.
+    /// Decodes a message from untrusted bytes.
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         guard bytes.count <= GossipMessage.maximumByteCount else {
             throw .invalid(offset: 0, what: "a message that is too long")

@@ -1,6 +1,6 @@
 internal import Primitives
 
-/// How much of a node's state somebody has.
+/// The generation and version up to which a node's state is known.
 package struct GossipDigest: Hashable, Sendable {
     package let id: NodeID
     package let generation: Int32
@@ -13,26 +13,26 @@ package struct GossipDigest: Hashable, Sendable {
     }
 }
 
-/// What a node knows about all members, itself included, and how two nodes bring each other up to date:
+/// The gossip state of all members, including the local node, and the exchange that synchronizes two nodes:
 ///
 ///     a: digests ──syn──▶ b: what a lacks, and what b wants ──ack──▶ a: what b wants ──ack2──▶ b
 ///
-/// A pure value: it sends nothing and reads no clock. Members are set from outside; a state of somebody else is refused.
-/// The state of a dead member is kept, so that its old news are told from new ones.
+/// A pure value: it sends nothing and reads no clock. The caller sets the members, and states of other nodes are
+/// ignored. The state of a dead member is kept to distinguish its stale updates from new ones.
 package struct GossipState: Sendable {
-    /// What a merge has brought.
+    /// A change that results from a merge.
     package enum Event: Hashable, Sendable {
-        /// A sign of life that was not known yet.
+        /// A new heartbeat arrived.
         case heartbeat(NodeID, Heartbeat)
-        /// The node has told a new value.
+        /// The node published a new value.
         case changed(NodeID, ApplicationState)
-        /// The node has said that it stops; its last sign of life.
+        /// The node announced its shutdown, with this final heartbeat.
         case stopped(NodeID, Heartbeat)
-        /// A generation too far in the future was refused.
+        /// A generation too far in the future was rejected.
         case refused(NodeID, generation: Int32)
     }
 
-    /// What answers a syn.
+    /// The response to a syn.
     package struct Answer: Hashable, Sendable {
         package var wanted: [GossipDigest] = []
         package var states: [EndpointState] = []
@@ -40,16 +40,16 @@ package struct GossipState: Sendable {
         package init() {}
     }
 
-    /// How far ahead of now a generation may be: a year. A node whose clock was wrong for a moment must not make it
-    /// impossible for ever to tell its later lives.
+    /// How far a generation may be ahead of the current time: one year. Otherwise a node whose clock was briefly wrong
+    /// could mask its later generations forever.
     package static let maximumGenerationLead: Int64 = 365 * 86_400
-    /// About how many bytes of states one message carries; the rest comes with a later one.
+    /// The approximate limit for the states in one message. The remaining states follow in a later exchange.
     static let messageByteLimit = 256 << 10
 
     package let local: NodeID
-    /// Ascending; of all members of which something is known, and always of the local node.
+    /// The states of all known members, sorted by ID. Always includes the local node.
     package private(set) var endpoints: [EndpointState]
-    /// Ascending.
+    /// Sorted.
     private var members: [NodeID]
 
     package init(local: NodeID, generation: Int32) {
@@ -66,7 +66,7 @@ package struct GossipState: Sendable {
 
     package var own: EndpointState { self[local] ?? endpoints[0] }
 
-    /// Takes the members from now on; what is known of others is forgotten.
+    /// Sets the members and discards the states of all other nodes.
     package mutating func setMembers(_ members: [NodeID]) {
         let sorted: [NodeID] = Set(members).union([local]).sorted()
         self.members = sorted
@@ -75,7 +75,7 @@ package struct GossipState: Sendable {
 
     // MARK: The local node
 
-    /// Gives a sign of life.
+    /// Updates the local heartbeat.
     package mutating func beat(milliseconds: UInt64) {
         changeOwn { own in
             own.heartbeat.milliseconds = max(
@@ -83,7 +83,7 @@ package struct GossipState: Sendable {
         }
     }
 
-    /// Tells a value of the local node; the same value again is no news.
+    /// Sets an application state of the local node. Setting the same value again has no effect.
     package mutating func set(_ key: ApplicationState, _ value: String) {
         require(value.utf8.count <= EndpointState.maximumValueByteCount, "what is told about a node is short")
         guard own[key] != value else { return }
@@ -96,8 +96,8 @@ package struct GossipState: Sendable {
         body(&endpoints[index])
     }
 
-    /// Moves past what others have of the local node when that is not older than what it is: news of a former life whose
-    /// generation was lost, or larger because the clock was set back, would hide all news of this one.
+    /// Advances the local generation or version past a higher one that peers hold for this node. That happens when the
+    /// stored generation was lost or the clock was set back, and the stale state would mask all new updates.
     private mutating func passFormerSelf(generation: Int32, version: UInt32, nowSeconds: Int64) {
         guard let index = index(of: local), !isTooFarAhead(generation, nowSeconds) else { return }
         let known: EndpointState = endpoints[index]
@@ -116,12 +116,12 @@ package struct GossipState: Sendable {
 
     // MARK: Exchange
 
-    /// What a syn says, ascending by node.
+    /// The digests for a syn, sorted by node.
     package var digests: [GossipDigest] {
         endpoints.map { GossipDigest(id: $0.id, generation: $0.heartbeat.generation, version: $0.version) }
     }
 
-    /// Answers a syn: what its sender lacks, and what it has and we lack.
+    /// Responds to a syn with the states that the sender lacks and digests of the states that this node lacks.
     package mutating func answer(to digests: [GossipDigest], nowSeconds: Int64) -> Answer {
         var answer = Answer()
         var lacking: [(lag: UInt64, state: EndpointState)] = []
@@ -153,7 +153,7 @@ package struct GossipState: Sendable {
         return answer
     }
 
-    /// The states that somebody wants, from the version on that they name.
+    /// Returns the requested states, each with the entries newer than the version in its digest.
     package func states(wantedBy wanted: [GossipDigest]) -> [EndpointState] {
         var states: [(lag: UInt64, state: EndpointState)] = []
         for digest in wanted.sorted(by: { $0.id < $1.id }) {
@@ -168,10 +168,10 @@ package struct GossipState: Sendable {
         return GossipState.fitting(states)
     }
 
-    /// Takes over what is newer than what is known; returns what was news, ascending by node.
+    /// Applies the states that are newer than the known ones, and returns the changes sorted by node.
     ///
-    /// - Parameter sender: who sent the states. Its own is taken whatever its generation: a node that once started with a
-    ///   wrong clock keeps counting from there.
+    /// - Parameter sender: the node that sent the states. Its own state is accepted with any generation, because a node
+    ///   that once started with a wrong clock keeps counting from there.
     package mutating func merge(_ states: [EndpointState], from sender: NodeID = .none, nowSeconds: Int64) -> [Event] {
         var events: [Event] = []
         for state in states.sorted(by: { $0.id < $1.id }) where GossipState.contains(members, state.id) {
@@ -212,14 +212,14 @@ package struct GossipState: Sendable {
         }
     }
 
-    // MARK: Parts
+    // MARK: Internals
 
     private func isTooFarAhead(_ generation: Int32, _ nowSeconds: Int64) -> Bool {
         Int64(generation) > nowSeconds &+ GossipState.maximumGenerationLead
     }
 
-    /// As many as one message carries, those that lag most first; a state is sent whole or not at all, since the
-    /// receiver takes its version for that of all its values.
+    /// Returns as many states as fit in one message, preferring those that lag most. A state is never split, because
+    /// the receiver assumes that its version covers all its entries.
     private static func fitting(_ states: [(lag: UInt64, state: EndpointState)]) -> [EndpointState] {
         var room: Int = messageByteLimit
         var chosen: [EndpointState] = []
@@ -259,7 +259,7 @@ package struct GossipState: Sendable {
 }
 
 extension EndpointState {
-    /// The start of another life: nothing of the one before counts.
+    /// Starts a new generation without any entries of the previous one.
     fileprivate init(_ news: EndpointState) {
         self.init(id: news.id, heartbeat: news.heartbeat, version: news.version)
     }

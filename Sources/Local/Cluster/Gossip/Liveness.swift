@@ -3,29 +3,29 @@ internal import Synchronization
 
 /// Which members are up, as this node sees them.
 ///
-/// Written by `GossipLoop` on loop 0, read from every loop without a lock: `isAlive` is a lookup in a table whose slots
-/// are only ever filled and whose flags are atomic.
+/// `GossipLoop` writes it on loop 0, and every loop reads it without a lock. `isAlive` is a lookup in a table whose
+/// slots are never freed and whose flags are atomic.
 ///
-/// `Sendable` is unchecked because of the address of the table alone: it is atomic, and what it leads to stays until this
-/// object goes.
+/// `Sendable` is unchecked only because of the table pointer. The pointer is atomic, and the memory that it points to
+/// lives as long as this object.
 public final class Liveness: @unchecked Sendable {
-    /// Told on loop 0, in the order of the changes: who, and whether it is up now.
+    /// Called on loop 0, in the order of the changes, with the node and whether it is now up.
     package typealias Listener = @Sendable (NodeID, Bool) -> Void
 
     private let local: NodeID
     private let table: Atomic<LivenessTable.Address>
     private let changes = Atomic<UInt64>(1)
     private struct Shared {
-        /// The table in use is the last. Readers may still be in those before it, so they live as long as this does;
-        /// each is half as large as its follower.
+        /// The last table is the current one. Readers may still use earlier ones, so those live as long as this object.
+        /// Each table is half the size of the next.
         var tables: [LivenessTable]
-        /// Nodes that say that they store nothing now.
+        /// The nodes that report that they currently reject writes.
         var impaired: Set<NodeID> = []
         var listeners: [Listener] = []
     }
     private let shared: Mutex<Shared>
 
-    /// - Parameter alive: who is up before anybody has been heard of.
+    /// - Parameter alive: the nodes that are considered up initially.
     package init(local: NodeID, alive: [NodeID] = []) {
         self.local = local
         let first = LivenessTable(slotCount: 64)
@@ -42,17 +42,17 @@ public final class Liveness: @unchecked Sendable {
         LivenessTable.isAlive(id, in: table.load(ordering: .acquiring))
     }
 
-    /// Whether a node is believed to be up and to store what it is sent.
+    /// Whether a node is believed to be up and to accept writes.
     ///
     /// Hot: once per replica of a write.
     public func takesWrites(_ id: NodeID) -> Bool {
         LivenessTable.state(of: id, in: table.load(ordering: .acquiring)) == LivenessTable.up
     }
 
-    /// Grows after each change. What is found out after asking for it holds while it stays.
+    /// Increases after each change. A result computed after reading the version is valid until the version changes.
     package var version: UInt64 { changes.load(ordering: .acquiring) }
 
-    /// Notes whether a node says that it stores nothing now.
+    /// Records whether a node reports that it accepts writes.
     package func set(_ id: NodeID, takesWrites: Bool) {
         shared.withLock { shared in
             if takesWrites { shared.impaired.remove(id) } else { shared.impaired.insert(id) }
@@ -63,17 +63,17 @@ public final class Liveness: @unchecked Sendable {
         }
     }
 
-    /// The nodes that are up, ascending.
+    /// The nodes that are up, sorted.
     package var alive: [NodeID] {
         shared.withLock { shared in shared.tables.last?.alive ?? [] }
     }
 
-    /// Adds somebody who wants to know of changes. There is no way to leave: listeners live as long as the node.
+    /// Adds a listener for changes. Listeners cannot be removed and live as long as the node.
     package func listen(_ listener: @escaping Listener) {
         shared.withLock { $0.listeners.append(listener) }
     }
 
-    /// Changes whether a node is up, and tells the listeners when that is news. On loop 0.
+    /// Marks a node up or down, and notifies the listeners if that is a change. Must be called on loop 0.
     package func set(_ id: NodeID, alive: Bool) {
         let listeners: [Listener]? = shared.withLock { shared in
             guard let current = shared.tables.last else { return nil }
@@ -93,15 +93,14 @@ public final class Liveness: @unchecked Sendable {
     }
 }
 
-/// An open-addressing table from nodes to a flag.
+/// An open-addressing hash table from node IDs to their liveness state.
 ///
-///     slot count · (state · high · low)*        state: 0 empty, 1 down, 2 up, 3 up but storing nothing
+///     slot count · (state · high · low)*        state: 0 empty, 1 down, 2 up, 3 up but rejecting writes
 ///
-/// A slot's node is written before its state becomes other than empty, and never changes then; so a reader that sees a
-/// state sees the node.
+/// A slot's node ID is written before its state becomes non-empty, and never changes afterward. A reader that sees a
+/// state therefore also sees the ID.
 ///
-/// `Sendable` is unchecked because there is one writer at a time (the lock of `Liveness`), and readers follow the rule
-/// above.
+/// `Sendable` is unchecked because the lock of `Liveness` serializes writers, and readers rely on the rule above.
 final class LivenessTable: @unchecked Sendable {
     typealias Address = UnsafeMutablePointer<Slot>
 
@@ -115,7 +114,7 @@ final class LivenessTable: @unchecked Sendable {
         var low: UInt64
     }
 
-    /// The first slot is the head: its `high` is the mask of slot numbers.
+    /// The first slot is a header whose `high` holds the mask for slot indexes.
     let address: Address
     private let slotCount: Int
     private var usedCount = 0
@@ -136,7 +135,7 @@ final class LivenessTable: @unchecked Sendable {
 
     static func isAlive(_ id: NodeID, in address: Address) -> Bool { state(of: id, in: address) >= up }
 
-    /// 0 for a node that is not known.
+    /// Returns 0 for an unknown node.
     static func state(of id: NodeID, in address: Address) -> UInt64 {
         let mask: UInt64 = address.pointee.high
         var place: UInt64 = hash(id) & mask
@@ -149,8 +148,8 @@ final class LivenessTable: @unchecked Sendable {
         }
     }
 
-    /// Sets a state; false when the table must grow first, which it does while a quarter of it is empty, so that every
-    /// search ends.
+    /// Sets a node's state. Returns false if the table must grow first. A quarter of the slots always stay empty, so
+    /// that every probe sequence ends.
     func set(_ id: NodeID, to state: UInt64) -> Bool {
         var place: UInt64 = LivenessTable.hash(id) & UInt64(slotCount - 1)
         while true {
@@ -170,14 +169,14 @@ final class LivenessTable: @unchecked Sendable {
         }
     }
 
-    /// Twice as large; it takes only those that are up, for "unknown" and "down" are answered alike.
+    /// Returns a table of twice the size. It holds only the live nodes, because unknown is equivalent to down.
     func grown() -> LivenessTable {
         let larger = LivenessTable(slotCount: slotCount * 2)
         for (id, state) in occupied where state >= LivenessTable.up { _ = larger.set(id, to: state) }
         return larger
     }
 
-    /// Ascending.
+    /// Sorted.
     var alive: [NodeID] { occupied.filter { $0.state >= LivenessTable.up }.map(\.id).sorted() }
 
     private var occupied: [(id: NodeID, state: UInt64)] {

@@ -1,19 +1,19 @@
-/// What a node says that it cannot do at present, and why; nothing while it is well.
+/// What a node currently cannot do, and why. Empty while the node is healthy.
 ///
-/// The node holds it, gossip carries it, operators see it, and coordinators act on it. A reason goes on from the name of
-/// the node: "takes no writes: no space left on /data".
+/// The node publishes it through gossip, operators see it, and coordinators act on it. A reason is worded to follow the
+/// node's name: "takes no writes: no space left on /data".
 package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
-    /// What is wanting.
+    /// The kind of impairment.
     package enum Lack: String, CaseIterable, Sendable {
-        /// The node stores nothing: others keep hints for it.
+        /// The node rejects writes, so coordinators store hints for it.
         case writes
-        /// Its clock is wrong: it gives no timestamps.
+        /// The node's clock is wrong, so it assigns no timestamps.
         case time
-        /// It does not see enough others for changes of the cluster.
+        /// The node cannot reach the majority that metadata changes need.
         case majority
-        /// Its cluster metadata is out of date: it refuses writes and requests that need authorization.
+        /// The node's cluster metadata is stale, so it rejects writes and requests that need authorization.
         case metadata
-        /// It has lost data of some tables: other replicas answer for it there.
+        /// The node has lost data of some tables, so other replicas serve those reads.
         case data
     }
 
@@ -28,10 +28,10 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
 
     package var isWell: Bool { reasons.isEmpty }
 
-    /// Whether the node does what clients and other nodes ask of it. Without a majority it still does.
+    /// Whether the node serves requests from clients and peers. The lack of a majority does not prevent that.
     package var isServing: Bool { reasons[.writes] == nil && reasons[.time] == nil && reasons[.metadata] == nil }
 
-    /// The reasons, as people read them.
+    /// The reasons in human-readable form.
     package var description: String {
         Lack.allCases.compactMap { reasons[$0] }.joined(separator: "; ")
     }
@@ -41,10 +41,10 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
     private static let namedTableLimit = 3
     private static let filling: String = "is fetching new ranges of"
 
-    /// The reason for `.data`; nil without tables.
+    /// Returns the reason for `.data`, or nil if `tables` is empty.
     ///
     /// - Parameters:
-    ///   - tables: as `keyspace.table`.
+    ///   - tables: names in the form `keyspace.table`.
     ///   - isFilling: whether nothing was lost, and the node only lacks ranges that it gained without streaming.
     package static func reason(incomplete tables: [String], isFilling: Bool = false) -> String? {
         if tables.isEmpty { return nil }
@@ -62,12 +62,12 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
     /// Whether the node lacks only ranges that it gained without streaming.
     package var isFilling: Bool { reasons[.data]?.hasPrefix(NodeCondition.filling) ?? false }
 
-    // MARK: In gossip
+    // MARK: Gossip encoding
 
     private static let well = "OK"
     private static let reasonByteCount = 1_000
 
-    /// `OK`, or a line for each lack: its name, a colon, the reason.
+    /// `OK`, or one line per impairment in the form `name: reason`.
     package var text: String {
         if isWell { return NodeCondition.well }
         return Lack.allCases.compactMap { lack in
@@ -78,7 +78,7 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
         }.joined(separator: "\n")
     }
 
-    /// What another node has told. A lack that is not known here comes from a later release and is passed over.
+    /// Parses the value that a peer published. Unknown impairments come from a newer release and are ignored.
     package init(_ text: String) {
         for line in text.split(separator: "\n") {
             guard let colon = line.firstIndex(of: ":"), let lack = Lack(rawValue: String(line[..<colon])) else {

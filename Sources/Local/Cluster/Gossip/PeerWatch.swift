@@ -1,25 +1,25 @@
-/// Decides which of the other members are up.
+/// Decides which peers are up.
 ///
-///     heartbeats, answers, goodbyes, broken connections ──▶ PeerWatch ──▶ [Action] ──▶ GossipLoop ──▶ pings, Liveness
+///     heartbeats, responses, goodbyes, disconnects ──▶ PeerWatch ──▶ [Action] ──▶ GossipLoop ──▶ pings, Liveness
 ///
-/// A member is up once it has answered us itself: what others tell about it makes us ask, and no more. It is down when it
-/// said goodbye, when it came back as another life, when the detector says so (phi, or the age of its newest
-/// heartbeat), and when its connection broke and it then left several questions without an answer.
+/// A peer is marked up only when it responds directly. A heartbeat relayed by another node just triggers a ping. A peer
+/// is marked down when it announces its shutdown, when its generation changes, when the failure detector convicts it
+/// (by phi or heartbeat age), or when its connection breaks and several pings then go unanswered.
 ///
 /// A pure value: it sends nothing and reads no clock. Times are nanoseconds of the caller's monotonic clock.
 package struct PeerWatch: Sendable {
     package enum Action: Hashable, Sendable {
-        /// Ask whether it lives: `answered` or `unanswered` must follow.
+        /// Ping the peer. The caller must report the outcome with `answered` or `unanswered`.
         case ping(NodeID)
         case markUp(NodeID)
         case markDown(NodeID)
     }
 
-    /// What operators see of a member.
+    /// The state of a peer as shown to operators.
     package struct Health: Hashable, Sendable {
         package let id: NodeID
         package let isUp: Bool
-        /// 0 for a member that is down or of which no heartbeat has come.
+        /// 0 if the peer is down or no heartbeat has arrived.
         package let phi: Double
         package let meanIntervalMilliseconds: Double
     }
@@ -27,32 +27,32 @@ package struct PeerWatch: Sendable {
     private struct Peer: Sendable {
         let id: NodeID
         var isUp = false
-        /// The newest sign of life, whoever told it.
+        /// The newest heartbeat from any source.
         var newest: Heartbeat?
         var detector: PhiAccrualDetector?
-        /// The last sign of life of a member that said goodbye: nothing up to it brings the member back.
+        /// The final heartbeat of a peer that announced its shutdown. Only a newer one can mark it up again.
         var stoppedAt: Heartbeat?
         var openPingCount = 0
         var unansweredCount = 0
-        /// How many more times a member that is down but showed signs of life is asked.
+        /// The remaining pings for a peer that is down but has shown a new heartbeat.
         var pingsLeft = 0
         var isConnectionBroken = false
     }
 
-    /// Questions on their way to one member.
+    /// The maximum number of outstanding pings per peer.
     private static let openPingLimit = 3
-    /// How often a member that may have come back is asked, and after how many silent questions a member with a
-    /// broken connection is down.
+    /// The number of pings sent to a peer that may have come back, and the number of unanswered pings after which a
+    /// peer with a broken connection is marked down.
     private static let returnPingCount = 6
     private static let brokenSilenceCount = 3
-    /// A tick that is this late says that we were paused, not the others.
+    /// A tick this late means that the local process was paused, so the silence of peers proves nothing.
     private static let pauseNanoseconds: UInt64 = 2_500_000_000
     private static let pauseGraceNanoseconds: UInt64 = 5_000_000_000
     private static let secondNanoseconds: UInt64 = 1_000_000_000
 
-    /// (`phi_convict_threshold`)
+    /// `phi_convict_threshold`.
     package var phiThreshold: Double
-    /// Ascending by node.
+    /// Sorted by ID.
     private var peers: [Peer] = []
     private var lastTick: UInt64?
     private var graceUntil: UInt64 = 0
@@ -62,13 +62,13 @@ package struct PeerWatch: Sendable {
         self.phiThreshold = phiThreshold
     }
 
-    /// A member whose newest heartbeat is this old is down, whatever phi says: at the usual threshold 9 seconds, so
-    /// that with a check each half second nobody takes a node for live that died 10 seconds ago.
+    /// The heartbeat age at which a peer is marked down regardless of phi. It is 9 seconds at the default threshold, so
+    /// with a check every half second a dead node is detected within 10 seconds.
     package var silenceLimitNanoseconds: UInt64 { UInt64(9e9 * max(1, min(phiThreshold, 100)) / 8) }
-    /// A member whose newest heartbeat is this old is asked itself: news through others may be slow or get lost.
+    /// The heartbeat age at which a peer is pinged directly, because relayed heartbeats may be slow or lost.
     package var suspicionNanoseconds: UInt64 { UInt64(4e9 * max(1, min(phiThreshold, 100)) / 8) }
 
-    // MARK: Looking
+    // MARK: Inspection
 
     package func isUp(_ id: NodeID) -> Bool {
         index(of: id).map { peers[$0].isUp } ?? false
@@ -87,7 +87,7 @@ package struct PeerWatch: Sendable {
 
     // MARK: Events
 
-    /// Watches these nodes from now on. New ones start as down and are asked.
+    /// Sets the peers to monitor. New peers start as down and are pinged.
     package mutating func setPeers(_ ids: [NodeID]) -> [Action] {
         let wanted: [NodeID] = Set(ids).sorted()
         var actions: [Action] = []
@@ -110,7 +110,7 @@ package struct PeerWatch: Sendable {
         return actions
     }
 
-    /// Somebody, perhaps the member itself, told a sign of life.
+    /// Records a heartbeat of a peer, received directly or relayed by another node.
     package mutating func heard(_ id: NodeID, _ heartbeat: Heartbeat, at now: UInt64) -> [Action] {
         guard let index = index(of: id), isNews(heartbeat, of: peers[index]) else { return [] }
         var actions: [Action] = []
@@ -121,7 +121,7 @@ package struct PeerWatch: Sendable {
                 peers[index].detector?.arrived(beat: heartbeat.milliseconds, at: now)
                 return []
             }
-            // It died and came back before anybody noticed: whoever waits for its answers must learn that none comes.
+            // The peer restarted unnoticed. Mark it down so that pending requests to it fail.
             peers[index].isUp = false
             actions.append(.markDown(id))
         }
@@ -130,7 +130,7 @@ package struct PeerWatch: Sendable {
         return actions
     }
 
-    /// The member itself answered, with a sign of life.
+    /// Records a direct response from the peer, with its heartbeat.
     package mutating func answered(_ id: NodeID, _ heartbeat: Heartbeat, at now: UInt64) -> [Action] {
         guard let index = index(of: id) else { return [] }
         peers[index].openPingCount = max(0, peers[index].openPingCount - 1)
@@ -150,7 +150,7 @@ package struct PeerWatch: Sendable {
             peers[index].detector?.arrived(beat: heartbeat.milliseconds, at: now)
             return actions
         }
-        // What was known of its rhythm may be of another life, or from before its machine was suspended.
+        // The recorded intervals may be from another generation, or from before the peer's machine was suspended.
         peers[index].detector = PhiAccrualDetector(beat: heartbeat.milliseconds, at: now)
         peers[index].isUp = true
         actions.append(.markUp(id))
@@ -158,7 +158,7 @@ package struct PeerWatch: Sendable {
         return actions
     }
 
-    /// A question stayed without an answer.
+    /// Records a ping that got no response.
     package mutating func unanswered(_ id: NodeID) -> [Action] {
         guard let index = index(of: id) else { return [] }
         peers[index].openPingCount = max(0, peers[index].openPingCount - 1)
@@ -169,7 +169,7 @@ package struct PeerWatch: Sendable {
         return [markDown(index)]
     }
 
-    /// The member said that it stops; `heartbeat` is its last.
+    /// Records that the peer announced its shutdown. `heartbeat` is its final one.
     package mutating func stopped(_ id: NodeID, _ heartbeat: Heartbeat) -> [Action] {
         guard let index = index(of: id) else { return [] }
         if let newest = peers[index].newest, heartbeat < newest { return [] }
@@ -179,7 +179,7 @@ package struct PeerWatch: Sendable {
         return peers[index].isUp ? [markDown(index)] : []
     }
 
-    /// A connection to the member ended without a goodbye.
+    /// Records that a connection to the peer closed without a shutdown announcement.
     package mutating func connectionBroke(_ id: NodeID) -> [Action] {
         guard let index = index(of: id), peers[index].isUp else { return [] }
         var actions: [Action] = []
@@ -189,7 +189,7 @@ package struct PeerWatch: Sendable {
         return actions
     }
 
-    /// Time has passed. To be called each half second.
+    /// Checks all peers for silence. Must be called every half second.
     package mutating func tick(at now: UInt64) -> [Action] {
         if let lastTick, now > lastTick, now - lastTick >= PeerWatch.pauseNanoseconds {
             graceUntil = now + PeerWatch.pauseGraceNanoseconds
@@ -212,9 +212,9 @@ package struct PeerWatch: Sendable {
         return actions
     }
 
-    // MARK: Parts
+    // MARK: Internals
 
-    /// Whether a sign of life is newer than all that are known and than the member's goodbye.
+    /// Whether a heartbeat is newer than both the newest known one and the peer's shutdown announcement.
     private func isNews(_ heartbeat: Heartbeat, of peer: Peer) -> Bool {
         if let newest = peer.newest, heartbeat <= newest { return false }
         if let stopped = peer.stoppedAt, heartbeat <= stopped { return false }
@@ -228,8 +228,7 @@ package struct PeerWatch: Sendable {
         return .markDown(peers[index].id)
     }
 
-    /// When one member is back, perhaps a split of the network has ended: the others that are down are asked too, though
-    /// not more often than each second.
+    /// Pings all down peers, at most once a second. One peer coming back may mean that a network split has healed.
     private mutating func askOthers(at now: UInt64, _ actions: inout [Action]) {
         if let lastWave, now < lastWave + PeerWatch.secondNanoseconds { return }
         lastWave = now

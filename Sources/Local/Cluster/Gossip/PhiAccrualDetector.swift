@@ -1,38 +1,37 @@
-/// Says how likely it is that a node is gone, from the heartbeats of it that came (Hayashibara et al., "The φ accrual
+/// Estimates from heartbeat arrivals how likely it is that a node has failed (Hayashibara et al., "The φ accrual
 /// failure detector").
 ///
-/// It knows two things. *Phi* compares the silence with the usual interval between heartbeats; 8 means that a silence
-/// this long comes once in 10^8 times. The *age* is how long ago the newest known heartbeat was made: a heartbeat says
-/// when it was made on its maker's clock, and the quickest of the last minute show how the two clocks differ. News that
-/// took several hops thus do not make a dead node look younger, and the age alone bounds how long a dead node can be
-/// taken for a live one, however large the cluster is.
+/// It provides two measures. *Phi* compares the current silence with the mean heartbeat interval; 8 means that such a
+/// silence has a probability of 10^-8. *Age* is the time since the newest known heartbeat was created. A heartbeat
+/// carries its creation time on the sender's clock, and the fastest heartbeats of the last minute give the offset
+/// between the two clocks. A heartbeat relayed over several hops therefore does not make a dead node look recently
+/// alive, and the age bounds the detection time at any cluster size.
 ///
 /// A pure value: it reads no clock. Times are nanoseconds of the caller's monotonic clock.
 package struct PhiAccrualDetector: Sendable {
-    /// How many intervals are remembered.
+    /// The number of intervals in the sample window.
     package static let windowCount = 1_000
-    /// What is taken for the first interval; longer ones are no measure of a live node, and are not remembered.
+    /// The assumed first interval. Longer intervals are not typical of a live node and are not sampled.
     package static let initialIntervalNanoseconds: UInt64 = 2_000_000_000
-    /// Heartbeats may come quicker than that, straight and through others; that is no reason to become impatient sooner.
+    /// The floor for the mean interval. Direct and relayed heartbeats can arrive faster, which must not convict sooner.
     private static let shortestMeanNanoseconds: Double = 500_000_000
-    /// 1 / ln 10: makes powers of ten of powers of e.
+    /// 1 / ln 10, which converts a natural logarithm to base 10.
     package static let scale: Double = 0.434_294_481_903_251_8
-    /// How long a difference between two clocks is believed.
+    /// The length of a period over which the clock offset is measured.
     private static let periodNanoseconds: UInt64 = 30_000_000_000
 
     private var intervals: [UInt64] = [PhiAccrualDetector.initialIntervalNanoseconds]
     private var nextIndex = 0
     private var sum: UInt64 = PhiAccrualDetector.initialIntervalNanoseconds
-    /// When the last heartbeat came.
+    /// When the last heartbeat arrived.
     package private(set) var arrivedAt: UInt64
-    /// The newest heartbeat, in milliseconds of its maker's clock.
+    /// The newest heartbeat, in milliseconds of the sender's clock.
     package private(set) var newestBeat: UInt64
-    /// The least difference between our clock and the maker's, of this period and of the one before.
+    /// The smallest offset between the local clock and the sender's, in the current and in the previous period.
     private var difference: Int64
     private var formerDifference: Int64
     private var periodStart: UInt64
 
-    /// Starts with a first heartbeat.
     package init(beat: UInt64, at now: UInt64) {
         self.arrivedAt = now
         self.newestBeat = beat
@@ -41,7 +40,7 @@ package struct PhiAccrualDetector: Sendable {
         self.periodStart = now
     }
 
-    /// A heartbeat came. One that is not newer than the newest says nothing and is passed over.
+    /// Records a heartbeat. One that is not newer than the newest is ignored.
     package mutating func arrived(beat: UInt64, at now: UInt64) {
         guard beat > newestBeat, now >= arrivedAt else { return }
         let interval: UInt64 = now - arrivedAt
@@ -57,19 +56,18 @@ package struct PhiAccrualDetector: Sendable {
         }
     }
 
-    /// The mean of the remembered intervals.
     package var meanIntervalNanoseconds: Double {
         Double(sum) / Double(intervals.count)
     }
 
-    /// How unlikely the silence is: its probability is 10 to the power of minus this.
+    /// Returns phi. The probability of the current silence is 10^-phi.
     package func phi(at now: UInt64) -> Double {
         guard now > arrivedAt else { return 0 }
         return Double(now - arrivedAt) / max(PhiAccrualDetector.shortestMeanNanoseconds, meanIntervalNanoseconds)
             * PhiAccrualDetector.scale
     }
 
-    /// How long ago the newest known heartbeat was made.
+    /// Returns the time since the newest known heartbeat was created.
     package func ageNanoseconds(at now: UInt64) -> UInt64 {
         let age: Int64 = PhiAccrualDetector.difference(newestBeat, now) &- min(difference, formerDifference)
         return age > 0 ? UInt64(age) : 0

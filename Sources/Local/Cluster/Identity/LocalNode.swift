@@ -2,7 +2,7 @@ package import DataModel
 package import Environment
 package import Primitives
 
-/// Who this node is: given once, kept for its life.
+/// The identity of this node. It is assigned at the first start and kept for the node's lifetime.
 package struct LocalNode: Hashable, Sendable {
     package var hostID: UUID
     package var clusterName: String
@@ -12,10 +12,10 @@ package struct LocalNode: Hashable, Sendable {
     package var tokens: [Token]
     /// Microseconds since 1970.
     package var firstStartedAtMicroseconds: Int64
-    /// Larger with every start, so that other nodes tell news of this life from news of the last one.
+    /// Increases with every start, so that peers can distinguish current gossip state from that of an earlier run.
     package var generation: Int32
 
-    /// What the configuration says, which must agree with what was kept.
+    /// The configured values, which must match the stored ones.
     package struct Settings: Hashable, Sendable {
         package var clusterName: String
         package var dataCenter: String
@@ -30,10 +30,9 @@ package struct LocalNode: Hashable, Sendable {
         }
     }
 
-    /// The most tokens that a node may have.
     package static let maximumTokenCount = 1536
 
-    /// A new node.
+    /// Creates the identity of a new node.
     package init(_ settings: Settings, nowMicroseconds: Int64, entropy: any Entropy) {
         self.hostID = .version4(high: entropy.next(), low: entropy.next())
         self.clusterName = settings.clusterName
@@ -44,22 +43,22 @@ package struct LocalNode: Hashable, Sendable {
         self.generation = Int32(clamping: nowMicroseconds / 1_000_000)
     }
 
-    /// `count` tokens that cut the ring into equal parts, the first of them anywhere.
+    /// Returns `count` tokens that divide the ring into equal ranges, starting at `offset`.
     package static func evenTokens(_ count: Int, offset: UInt64) -> [Token] {
         require(count > 0 && count <= maximumTokenCount, "a node has a bounded number of tokens")
         let tokens: [Token] = (0..<count).map { index in
             let distance: UInt64 =
                 index == 0 ? 0 : UInt64(count).dividingFullWidth((UInt64(index), 0)).quotient
             let token = Token(ordinal: offset &+ distance)
-            // The smallest token means "before everything" and is nobody's.
+            // The minimum token sorts before all keys and cannot be owned.
             return token == .minimum ? Token(ordinal: 1) : token
         }
         return tokens.sorted()
     }
 
-    /// The same node at its next start.
+    /// Returns the identity for the next start of this node.
     ///
-    /// - Throws: when the configuration is of another cluster, or would move the node without moving its data.
+    /// - Throws: if the configuration names another cluster, or would move the node without moving its data.
     package func restarted(with settings: Settings, nowMicroseconds: Int64) throws(MetadataError) -> LocalNode {
         guard clusterName == settings.clusterName else {
             throw .clusterNameChanged(saved: clusterName, configured: settings.clusterName)
@@ -91,9 +90,9 @@ package struct LocalNodeFile: Sendable {
             disk: disk, directory: directory, name: LocalNodeFile.fileName, magic: LocalNodeFile.magic)
     }
 
-    /// Reads who the node is, or makes it up at the first start, and keeps the new generation before returning.
+    /// Loads the identity, or creates it at the first start. Persists the new generation before returning.
     ///
-    /// - Parameter hasData: whether there is data in the node's folder.
+    /// - Parameter hasData: whether the node's directory contains data.
     package func start(
         _ settings: LocalNode.Settings, hasData: Bool = false, time: any TimeSource, entropy: any Entropy
     ) async throws(MetadataError) -> LocalNode {
@@ -102,7 +101,7 @@ package struct LocalNodeFile: Sendable {
         if let saved = try await load() {
             node = try saved.restarted(with: settings, nowMicroseconds: now)
         } else if hasData {
-            // As another node it would bring back what has been deleted meanwhile.
+            // Starting under a new identity would resurrect data that has been deleted in the meantime.
             throw .damaged(path: record.path, reason: "it is missing, and there is data beside it")
         } else {
             node = LocalNode(settings, nowMicroseconds: now, entropy: entropy)
@@ -111,7 +110,7 @@ package struct LocalNodeFile: Sendable {
         return node
     }
 
-    /// The node as it was kept; nil before the first start.
+    /// Returns the stored identity, or nil before the first start.
     package func load() async throws(MetadataError) -> LocalNode? {
         guard let payload = try await record.load() else { return nil }
         do throws(DecodingError) {
@@ -166,7 +165,7 @@ package struct LocalNodeFile: Sendable {
 }
 
 extension LocalNode {
-    /// - Parameter names: of the cluster, the data centre and the rack.
+    /// - Parameter names: the names of the cluster, the datacenter and the rack.
     fileprivate init(hostID: UUID, names: [String], tokens: [Token], firstStart: Int64, generation: Int32) {
         self.hostID = hostID
         self.clusterName = names[0]

@@ -1,26 +1,26 @@
 package import DataModel
 package import Environment
 
-/// What a node is to the ring.
+/// The state of a node in the ring.
 package enum MemberState: UInt8, Sendable, CaseIterable {
-    /// Taking over its tokens; it gets writes and answers no reads.
+    /// Bootstrapping its tokens. The node receives writes but serves no reads.
     case joining = 1
     case normal = 2
     case leaving = 3
     case moving = 4
-    /// Gone for good; kept so that nobody takes its old messages for news.
+    /// Permanently removed. The entry is kept so that the node's old messages are recognized as stale.
     case left = 5
 
-    /// Whether it owns its tokens.
+    /// Whether the node owns its tokens.
     package var isOwner: Bool { self == .normal || self == .leaving || self == .moving }
 }
 
-/// One node as all nodes agree on it.
+/// A node as recorded in the cluster metadata.
 package struct Member: Hashable, Sendable {
     package var id: NodeID
-    /// Where other nodes reach it.
+    /// The address for other nodes.
     package var internode: SocketAddress
-    /// Where clients reach it.
+    /// The address for clients.
     package var native: SocketAddress
     package var datacenter: String
     package var rack: String
@@ -28,7 +28,7 @@ package struct Member: Hashable, Sendable {
     package var tokens: [Token]
     package var state: MemberState
     package var releaseVersion: String
-    /// What stays the node's when its address and its disk change (`node_name`); empty for none. Since formats 2.
+    /// A name that survives changes of address and disk (`node_name`), or empty. Requires format 2.
     package var name: String
 
     package static let maximumNameByteCount = 255

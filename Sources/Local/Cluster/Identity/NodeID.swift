@@ -1,6 +1,6 @@
 public import Primitives
 
-/// Who a node is: its host id, given at its first start and kept for its life, whatever its address becomes.
+/// A node's host ID. It is assigned at the first start and stays the same when the address changes.
 public struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let uuid: UUID
 
@@ -9,7 +9,7 @@ public struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
         self.uuid = uuid
     }
 
-    /// Nobody's: stands for a node that is not known yet.
+    /// A placeholder for a node that is not known yet.
     public static let none = NodeID(UUID(high: 0, low: 0))
 
     @inlinable

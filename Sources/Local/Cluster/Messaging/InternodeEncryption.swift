@@ -1,15 +1,15 @@
 import Environment
 
-/// `internode_encryption`: with which nodes this one speaks TLS.
+/// `internode_encryption`: the peers with which this node uses TLS.
 package enum InternodeEncryption: String, Sendable, CaseIterable {
     case none
-    /// Those of other racks, and so those of other data centres too.
+    /// Peers in other racks, which includes other datacenters.
     case rack
-    /// Those of other data centres.
+    /// Peers in other datacenters.
     case dc
     case all
 
-    /// Whether what goes between two nodes has to be encrypted. One whose place is not known (nil) may be anywhere.
+    /// Whether traffic between two nodes must be encrypted. An unknown location (nil) counts as remote.
     func covers(_ one: PeerDirectory.Place?, _ other: PeerDirectory.Place?) -> Bool {
         switch self {
         case .none: return false
@@ -21,20 +21,20 @@ package enum InternodeEncryption: String, Sendable, CaseIterable {
     }
 }
 
-/// Which connections of a loop are encrypted.
+/// Decides which connections of a loop are encrypted.
 extension ShardMessages {
     private func mustEncrypt(with node: NodeID) -> Bool {
         context.settings.encryption.covers(directory.places[context.identity.node], directory.places[node])
     }
 
-    /// What encrypts the next connection of a link; nil for nothing.
+    /// Returns the TLS configuration for the link's next connection, or nil for plaintext.
     func security(for link: PeerLink) -> (any TransportSecurity)? {
         link.isAskedToEncrypt || mustEncrypt(with: link.peer) ? context.settings.callingSecurity : nil
     }
 
-    /// Why a node that has called without TLS is sent away; nil when it may stay.
+    /// Returns the reason to reject a plaintext connection, or nil if it is allowed.
     ///
-    /// Where it is follows from who it says that it is: whoever can reach the port without TLS can say so too.
+    /// The peer's location follows from the ID that it claims. Any process that can reach the port can claim that ID.
     func refusalOfPlain(_ hello: Hello) -> HandshakeRefusal? {
         guard !context.settings.takesPlain, mustEncrypt(with: hello.sender) else { return nil }
         return HandshakeRefusal(
@@ -45,8 +45,8 @@ extension ShardMessages {
 }
 
 extension PeerLink {
-    /// Whether a refusal asks for nothing but TLS, which this node can speak: the other one does not know it yet, or wants
-    /// more than this one. What waits in the link then waits for a connection with TLS, as all later ones of it are.
+    /// Switches the link to TLS and returns true if the peer's rejection only demands TLS and this node supports it.
+    /// That happens when the peer does not know this node yet or has a stricter setting. Queued messages stay queued.
     func encrypts(after refusal: HandshakeRefusal) -> Bool {
         guard refusal.code == HandshakeRefusal.notEncrypted, !isAskedToEncrypt,
             shard.context.settings.callingSecurity != nil

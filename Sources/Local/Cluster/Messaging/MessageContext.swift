@@ -2,31 +2,31 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// What happens to connections, for the failure detector and the log.
+/// A connection event, for the failure detector and the log.
 package enum MessageEvent: Equatable, Sendable {
-    /// A connection with a node is up, whoever began it.
+    /// A connection was established, by either side.
     case opened(NodeID, Lane)
-    /// A connection that was up has ended without this node wanting it.
+    /// An established connection closed unexpectedly.
     case closed(NodeID, Lane)
-    /// An attempt to connect has failed.
+    /// A connection attempt failed.
     case unreachable(NodeID, Lane, NetworkError)
-    /// The node at the address does not talk to this one, or this one not to it.
+    /// One of the two sides rejected the handshake.
     case refused(SocketAddress, HandshakeRefusal)
-    /// A connection has ended because the other side is not who it has to be, or does not take this node for one.
+    /// A connection closed because one side failed to authenticate the other.
     case insecure(SocketAddress, SecurityFault)
-    /// A connection carried what no node sends, and has been closed.
+    /// A connection was closed because it carried a malformed frame.
     case malformed(SocketAddress, FrameFault)
 }
 
-/// What the messages ask the node, and what they tell it. Everything is called on the loop on which it happens.
+/// Callbacks from the messaging layer to the node. Each runs on the loop where the event happens.
 package struct MessageCallbacks: Sendable {
-    /// The clock that others are told, in microseconds, asked once in a turn of a loop.
+    /// Returns the clock that is sent to peers, in microseconds. Called once per loop iteration.
     package var clock: @Sendable () -> Int64
-    /// The largest clock of the messages of a frame.
+    /// Reports the highest clock among the messages of a frame.
     package var clockSeen: @Sendable (Int64) -> Void = { _ in }
-    /// A node knows a later epoch than this one. Told by each loop, once a second while it stays so.
+    /// Reports that a peer has a later epoch. Each loop calls it once a second while that is the case.
     package var epochSeen: @Sendable (NodeID, UInt64) -> Void = { _, _ in }
-    /// A member has called from another address than it is known by.
+    /// Reports that a member connected from an address other than its recorded one.
     package var addressSeen: @Sendable (NodeID, SocketAddress) -> Void = { _, _ in }
     package var event: @Sendable (MessageEvent) -> Void = { _ in }
 
@@ -35,13 +35,13 @@ package struct MessageCallbacks: Sendable {
     }
 }
 
-/// Members that are somewhere else than the cluster knows yet.
+/// Tracks members whose new address is not in the cluster metadata yet.
 struct MovedPeers {
-    /// Where each is, and where it was said to be when it showed up there.
+    /// For each moved member: its recorded address when the move was noticed, and the observed address.
     private var places: [NodeID: (known: SocketAddress, seen: SocketAddress)] = [:]
     private var members: [Member] = []
 
-    /// Takes the members. What the cluster has learned since is newer than what was seen.
+    /// Sets the members. An address that has changed in the metadata supersedes an observed one.
     mutating func take(_ members: [Member]) -> [Member] {
         self.members = members
         places = places.filter { node, place in
@@ -50,7 +50,7 @@ struct MovedPeers {
         return present
     }
 
-    /// Notes where a member is; returns all as they are now, or nil when that is no news.
+    /// Records a member's observed address. Returns the updated members, or nil if nothing changed.
     mutating func found(_ node: NodeID, at address: SocketAddress) -> [Member]? {
         guard let member = members.first(where: { $0.id == node }), member.state != .left,
             (places[node]?.seen ?? member.internode) != address
@@ -72,7 +72,7 @@ struct MovedPeers {
     }
 }
 
-/// Where the members of the cluster are: an immutable table that all loops share.
+/// The addresses and locations of the members: an immutable table that all loops share.
 final class PeerDirectory: Sendable {
     struct Place: Equatable, Sendable {
         let address: SocketAddress
@@ -92,7 +92,7 @@ final class PeerDirectory: Sendable {
     }
 }
 
-/// What all loops share.
+/// The messaging state that all loops share.
 final class MessageContext: Sendable {
     typealias Handler = @Sendable (IncomingMessage) async throws -> [UInt8]
 
@@ -100,7 +100,7 @@ final class MessageContext: Sendable {
     let settings: MessageSettings
     let callbacks: MessageCallbacks
     let epoch = Atomic<UInt64>(0)
-    /// Is told when a member has a later epoch than this node.
+    /// Called when a member has a later epoch than this node.
     let memberIsAhead = Hook<@Sendable (UInt64) -> Void>()
     private let heldIdentity: Mutex<MessageIdentity>
     private let handlers = Mutex<[UInt8: Handler]>([:])

@@ -1,5 +1,5 @@
 extension MessageFailure: CustomStringConvertible {
-    /// What has become of the request, as part of a sentence.
+    /// The failure as a clause that can be embedded in a sentence.
     public var description: String {
         switch self {
         case .unreachable(let node): "node \(node) cannot be reached"

@@ -1,16 +1,16 @@
 package import Environment
 package import Primitives
 
-/// Who this node is to those that it talks to.
+/// The identity that this node presents to its peers in the handshake.
 package struct MessageIdentity: Equatable, Sendable {
     package var node: NodeID
-    /// Where others reach it.
+    /// The internode address.
     package var address: SocketAddress
     package var datacenter: String
     package var clusterName: String
     /// Zero until the node knows its cluster.
     package var clusterID: UUID
-    /// The formats that the cluster writes, and the newest that this node knows.
+    /// The format version that the cluster writes, and the newest that this node supports.
     package var written: Formats
     package var known: Formats
 
@@ -33,7 +33,7 @@ package struct MessageIdentity: Equatable, Sendable {
             wanted: wanted, address: address, epoch: epoch)
     }
 
-    /// Decides whether to talk to who said `hello`.
+    /// Decides whether to accept the peer that sent `hello`.
     package func answer(to hello: Hello, epoch: UInt64) -> HandshakeAnswer {
         if hello.known < written {
             return .refusal(MessageIdentity.outdated("the node at \(hello.address)", hello.known, written))
@@ -60,7 +60,7 @@ package struct MessageIdentity: Equatable, Sendable {
         return .welcome(Welcome(formats: min(hello.known, known), node: node, clusterID: clusterID, epoch: epoch))
     }
 
-    /// Decides whether who answered is who was wanted.
+    /// Checks that the responder is the expected, compatible node. Returns the reason if it is not.
     package func judge(_ welcome: Welcome, wanted: NodeID) -> HandshakeRefusal? {
         guard welcome.formats >= written, welcome.formats <= known else {
             return MessageIdentity.outdated("the node \(welcome.node)", welcome.formats, written)
@@ -72,7 +72,7 @@ package struct MessageIdentity: Equatable, Sendable {
         return judge(cluster: welcome.clusterID)
     }
 
-    /// Why a node of an earlier release cannot take part any more, for its own log too.
+    /// The rejection of a node whose release is too old. That node also logs the message.
     private static func outdated(_ node: String, _ known: Formats, _ written: Formats) -> HandshakeRefusal {
         HandshakeRefusal(
             code: HandshakeRefusal.noCommonFormats,
@@ -81,7 +81,7 @@ package struct MessageIdentity: Equatable, Sendable {
                 + "start it with the release of the other nodes")
     }
 
-    /// Two identifiers of one name are two clusters that somebody named alike.
+    /// Rejects a peer of another cluster that has the same name but a different ID.
     private func judge(cluster other: UUID) -> HandshakeRefusal? {
         let unknown = UUID(high: 0, low: 0)
         if clusterID == unknown || other == unknown || clusterID == other { return nil }

@@ -2,14 +2,14 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// How one node talks to the others: listens on its internode address, keeps links, carries messages.
+/// The internode messaging service: it listens on the internode address, maintains links and delivers messages.
 ///
-///     MessageService ── ShardMessages (one a loop) ─┬─ PeerLink (one a peer and lane) ─ PeerConnection
-///                                                   └─ PeerLink (one an accepted connection)
+///     MessageService ── ShardMessages (one per loop) ─┬─ PeerLink (one per peer and lane) ─ PeerConnection
+///                                                     └─ PeerLink (one per accepted connection)
 ///
-/// Everything that is not hot uses it as a `Messenger`; what is hot uses the links of its loop.
+/// Cold paths use it as a `Messenger`. Hot paths use the links of their loop directly.
 package final class MessageService: Messenger, Sendable {
-    /// One for each loop, by the loop's index.
+    /// One per loop, by loop index.
     package let shards: [ShardMessages]
     let context: MessageContext
     private let listener = Mutex<(any Listener)?>(nil)
@@ -26,9 +26,9 @@ package final class MessageService: Messenger, Sendable {
         self.shards = shards
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Begins to listen at the identity's address; messages come from now on.
+    /// Starts listening on the identity's address. Messages may arrive from then on.
     package func start() async throws(NetworkError) {
         let shards: [ShardMessages] = self.shards
         let made = try await context.host.network.listen(
@@ -39,17 +39,16 @@ package final class MessageService: Messenger, Sendable {
         listener.withLock { $0 = made }
     }
 
-    /// Where it listens.
     package var address: SocketAddress? { listener.withLock { $0?.address } }
 
-    /// Stops listening, ends all connections, and fails what waits for answers with `.closed`.
+    /// Stops listening, closes all connections, and fails pending requests with `.closed`.
     package func stop() async {
         let former: (any Listener)? = listener.withLock { listener in
             defer { listener = nil }
             return listener
         }
         await former?.close()
-        // The function may refer to this service.
+        // The hook may retain this service.
         context.memberIsAhead.set { _ in }
         for shard in shards {
             await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
@@ -61,9 +60,9 @@ package final class MessageService: Messenger, Sendable {
         }
     }
 
-    // MARK: What the node tells
+    // MARK: Updates from the node
 
-    /// Says who this node is from now on: its cluster's id once that is known. The node itself stays the same.
+    /// Updates the identity, for example once the cluster ID is known. The node ID must not change.
     package func setIdentity(_ identity: MessageIdentity) {
         require(identity.node == context.identity.node, "a node stays itself")
         let isUpgraded: Bool = identity.written != context.identity.written
@@ -72,12 +71,12 @@ package final class MessageService: Messenger, Sendable {
         for shard in shards { shard.run { $0.checksWrites = $0.formats >= .checkedWrites } }
     }
 
-    /// Says who the members are, and where.
+    /// Sets the members and their addresses.
     package func setMembers(_ members: [Member]) {
         apply(moved.withLock { $0.take(members) })
     }
 
-    /// Says where a member is that the cluster knows somewhere else: messages go there until the cluster knows better.
+    /// Overrides a member's address with an observed one until its address in the metadata changes.
     package func found(_ node: NodeID, at address: SocketAddress) {
         guard let members = moved.withLock({ $0.found(node, at: address) }) else { return }
         apply(members)
@@ -88,7 +87,7 @@ package final class MessageService: Messenger, Sendable {
         for shard in shards { shard.run { $0.apply(directory) } }
     }
 
-    /// Says which epoch this node has.
+    /// Sets this node's metadata epoch.
     package func setEpoch(_ epoch: UInt64) {
         context.epoch.store(epoch, ordering: .relaxed)
     }
@@ -96,24 +95,25 @@ package final class MessageService: Messenger, Sendable {
     /// The epoch that was last set, as a function that can be called on any loop.
     package var epochReader: @Sendable () -> UInt64 { { [context] in context.epoch.load(ordering: .relaxed) } }
 
-    /// Names who is told, on any loop and before the message is handled, that a member has a later epoch than this node.
+    /// Sets the callback for a member having a later epoch than this node. It runs on any loop, before the message is
+    /// handled.
     package func whenBehind(_ body: @escaping @Sendable (UInt64) -> Void) {
         context.memberIsAhead.set(body)
     }
 
-    /// Refuses, on every loop once this returns, requests that were planned by an older placement than that of an epoch.
+    /// Rejects requests that were routed by a placement older than `epoch`. In effect on every loop on return.
     package func requirePlacement(of epoch: UInt64) async {
         for shard in shards {
             await shard.loop.value { shard.requiredEpoch = max(shard.requiredEpoch, epoch) }
         }
     }
 
-    /// Ends all connections with a node that is believed dead, so that what waits for it fails at once.
+    /// Closes all connections to a node that is believed dead, so that pending requests fail immediately.
     package func disconnect(from node: NodeID) {
         for shard in shards { shard.run { $0.disconnect(node) } }
     }
 
-    /// What has gone between this node and each other, by node and lane.
+    /// Returns the traffic counters, sorted by peer and lane.
     package func traffic() async -> [PeerTraffic] {
         var found: [TrafficKey: PeerTraffic] = [:]
         for shard in shards {
@@ -168,19 +168,19 @@ package final class MessageService: Messenger, Sendable {
         return try result.get()
     }
 
-    /// Whoever is not on a loop uses the first; so does the control lane always, to have one connection a peer.
+    /// Callers that are not on a loop use loop 0. So does the control lane, to keep one connection per peer.
     private func shard(for verb: Verb) -> ShardMessages {
         if verb.lane == .control { return shards[0] }
         return shards.first { $0.loop.isCurrent } ?? shards[0]
     }
 }
 
-/// A task that waits for an answer. Confined to the loop of its request.
+/// A task that waits for a response. Confined to the loop of its request.
 private final class PendingAnswer: ReplyReceiver {
     typealias Outcome = Result<(sender: NodeID, body: [UInt8]), MessageFailure>
 
     private var continuation: UnsafeContinuation<Outcome, Never>?
-    /// A link that is for this request alone.
+    /// A link that exists only for this request.
     private let ownLink: PeerLink?
 
     init(_ continuation: UnsafeContinuation<Outcome, Never>, _ ownLink: PeerLink? = nil) {

@@ -3,18 +3,18 @@ package import Environment
 /// `internode_compression`: which connections carry compressed frames.
 package enum InternodeCompression: String, Sendable, CaseIterable {
     case all
-    /// Those to other data centres.
+    /// Connections to other datacenters.
     case dc
     case none
 }
 
-/// What the connections of one lane may take.
+/// The size limits for the connections of one lane.
 package struct LaneLimits: Sendable {
     /// The largest payload of a frame, compressed or not.
     package var frameByteCount: Int
-    /// Bytes of messages that wait in one link, for its connection or for a slow peer, before it refuses more.
+    /// The bytes that a link may queue while it connects or the peer is slow. Further messages are rejected.
     package var waitingByteCount: Int
-    /// Bytes that the system may hold for a slow peer before messages wait in the link, where they can still expire.
+    /// The unsent bytes that a connection may hold. Further messages stay in the link, where they can still expire.
     package var unsentByteCount: Int
 
     package init(frameByteCount: Int, waitingByteCount: Int, unsentByteCount: Int) {
@@ -23,46 +23,46 @@ package struct LaneLimits: Sendable {
         self.unsentByteCount = unsentByteCount
     }
 
-    /// The largest message: what has been written into a frame before it must leave room for it.
+    /// The largest message. It leaves space for the messages that may already be in the frame.
     package var messageByteCount: Int { frameByteCount - MessageFrame.fullByteCount }
 }
 
-/// How this node talks to others.
+/// The settings of internode messaging.
 package struct MessageSettings: Sendable {
     package var compression: InternodeCompression = .dc
-    /// The newest formats that this node says it knows.
+    /// The newest format version that this node announces.
     package var formats: Formats = .newest
-    /// How long a connection may take to come up, and then to be answered (`internode_tcp_connect_timeout`).
+    /// The timeout for connecting, and again for the handshake response (`internode_tcp_connect_timeout`).
     package var connectTimeout: Duration = .seconds(2)
-    /// With which nodes this one speaks TLS, and whether the others may do without all the same.
+    /// The peers with which this node uses TLS, and whether it still accepts plaintext connections from them.
     package var encryption: InternodeEncryption = .none
     package var takesPlain = false
-    /// What encrypts connections that other nodes open, and those that this one opens; nil for nothing.
+    /// The TLS configurations for inbound and outbound connections. Nil means plaintext.
     package var listeningSecurity: (any TransportSecurity)?
     package var callingSecurity: (any TransportSecurity)?
-    /// How long a connection that was accepted may take to say who it is.
+    /// How long an accepted connection may take to send its handshake.
     package var helloTimeout: Duration = .seconds(10)
-    /// The pause after the first failed attempt to connect; it doubles with each further one, up to the second value.
+    /// The reconnect backoff. It starts at the first value and doubles with each failure, up to the second.
     package var shortestPause: Duration = .milliseconds(50)
     package var longestPause: Duration = .seconds(1)
     package var control = LaneLimits(frameByteCount: 1 << 20, waitingByteCount: 4 << 20, unsentByteCount: 256 << 10)
     package var data = LaneLimits(frameByteCount: 1 << 20, waitingByteCount: 4 << 20, unsentByteCount: 256 << 10)
     package var bulk = LaneLimits(frameByteCount: 64 << 20, waitingByteCount: 16 << 20, unsentByteCount: 4 << 20)
-    /// Requests of one loop that wait for an answer, and those of one link among them.
+    /// The maximum number of outstanding requests per loop and per link.
     package var outstandingCount: Int = 65_536
     package var outstandingCountPerLink: Int = 32_768
-    /// Bytes of requests that asynchronous handlers work on: for one connection, before it is not read any more, and
-    /// for one loop, before requests are refused.
+    /// Limits for the request bytes in asynchronous handlers. Above the first, a connection is no longer read. Above
+    /// the second, a loop rejects requests.
     package var handledByteCountPerConnection: Int = 4 << 20
     package var handledByteCount: Int = 64 << 20
-    /// Connections that one loop accepts.
+    /// The maximum number of inbound connections per loop.
     package var acceptedCount: Int = 4_096
 
-    /// A message larger than this goes over the bulk lane, whatever lane it was meant for.
+    /// A larger message is sent over the bulk lane, regardless of its verb's lane.
     package static let largeByteCount = 64 << 10
-    /// What writers keep of their memory between uses.
+    /// The capacity that a buffer keeps between uses.
     static let keptByteCount = 256 << 10
-    /// The longest name of a cluster, in bytes of UTF-8.
+    /// The maximum length of a cluster name, in UTF-8 bytes.
     package static let clusterNameByteCount = 1_024
 
     package init() {}
@@ -77,7 +77,7 @@ package struct MessageSettings: Sendable {
 }
 
 extension Verb {
-    /// The lane of a message that is sent without saying which.
+    /// The default lane of the verb.
     package var lane: Lane {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,

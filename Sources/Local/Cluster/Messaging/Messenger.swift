@@ -1,16 +1,16 @@
 package import Environment
 
-/// Why a request to another node has no answer.
+/// Why a request to another node failed.
 public enum MessageFailure: Error, Equatable, Sendable {
-    /// Nobody knows the node, or there is no connection to it.
+    /// The node is unknown, or there is no connection to it.
     case unreachable(NodeID)
-    /// No answer came within the time that was given; what was asked for may have happened.
+    /// No response arrived in time. The request may still have taken effect.
     case timedOut(NodeID)
-    /// More waits for the node than may wait.
+    /// Too many messages are queued for the node.
     case overloaded(NodeID)
-    /// The node answered that it could not: a code that the verb defines, and words.
+    /// The node responded with a failure: a code that the verb defines, and a message.
     case refused(NodeID, code: UInt16, reason: String)
-    /// The answer is not what the verb's answers look like.
+    /// The response cannot be decoded.
     case malformed(NodeID, String)
     /// This node is stopping.
     case closed
@@ -29,7 +29,7 @@ package struct IncomingMessage: Sendable {
     }
 }
 
-/// What a handler that cannot do what it was asked for throws: it goes back to the sender as `.refused`.
+/// The error that a handler throws to reject a request. The sender receives it as `.refused`.
 package struct Refusal: Error, Equatable, Sendable {
     package let code: UInt16
     package let reason: String
@@ -40,25 +40,25 @@ package struct Refusal: Error, Equatable, Sendable {
     }
 }
 
-/// Sends messages to other nodes, for everything that is not hot.
+/// Sends messages to other nodes on cold paths.
 ///
-/// Messages may be lost, late, and in another order than they were sent in; none comes twice and none is changed. A
-/// message to this node itself is carried out like any other.
+/// Messages may be lost, delayed or reordered, but never duplicated or altered. A message to the local node is handled
+/// like any other.
 package protocol Messenger: Sendable {
-    /// Sends without an answer; whether it came nobody learns.
+    /// Sends a one-way message. Delivery is not confirmed.
     func send(_ verb: Verb, _ body: [UInt8], to node: NodeID)
 
-    /// Sends and waits for the answer.
+    /// Sends a request and waits for the response.
     func request(
         _ verb: Verb, _ body: [UInt8], to node: NodeID, timeout: Duration
     ) async throws(MessageFailure) -> [UInt8]
 
-    /// As `request`, to an address of which nobody knows yet which node has it: what a new node asks its seeds.
+    /// Sends a request to an address whose node ID is not known yet. A new node contacts its seeds this way.
     func request(
         _ verb: Verb, _ body: [UInt8], at address: SocketAddress, timeout: Duration
     ) async throws(MessageFailure) -> (sender: NodeID, body: [UInt8])
 
-    /// Names who carries out the requests of a verb, on loop 0. An empty answer goes back to the sender of a one-way
-    /// message and is dropped there. Called at start, before messages come.
+    /// Registers the handler of a verb, which runs on loop 0. The response to a one-way message is discarded. Must be
+    /// called at startup, before messages arrive.
     func handle(_ verb: Verb, _ body: @escaping @Sendable (IncomingMessage) async throws -> [UInt8])
 }

@@ -1,22 +1,22 @@
 import Environment
 import Primitives
 
-/// One connection between two nodes, as its loop sees it: the greeting, then frames in, messages to whom they are for.
+/// One internode connection on its loop. It performs the handshake, then reads frames and dispatches their messages.
 ///
-///     bytes ─▶ greeting ─▶ FrameReader ─▶ messages ─▶ ShardMessages ─▶ handlers, or who waits for the answer
+///     bytes ─▶ handshake ─▶ FrameReader ─▶ messages ─▶ ShardMessages ─▶ request handlers or reply receivers
 ///
-/// What goes out is written by its link. Damaged bytes end this connection and nothing else. Confined to its loop;
-/// `Sendable` is unchecked for that reason.
+/// The link writes the outgoing bytes. Corrupt input closes only this connection. `Sendable` is unchecked because the
+/// object is confined to its loop.
 final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private enum Phase {
-        /// Waits for a greeting, or for the answer to ours.
+        /// Waiting for the peer's `Hello`, or for the response to ours.
         case greeting
         case open
         case ended
     }
 
     private let shard: ShardMessages
-    /// The link that called; of an accepted connection the one that was made for it, once it has said whose it is.
+    /// The link that opened the connection. For an accepted connection, the link created after the handshake.
     private(set) var link: PeerLink?
     private let isCaller: Bool
     private let attempt: UInt32
@@ -24,7 +24,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private var phase: Phase = .greeting
     private var frames = FrameReader(frameByteCount: 0)
     private var isPaused = false
-    /// How much of the frame at the front has been handled, when reading stopped inside of it.
+    /// The number of bytes already handled in the first buffered frame, if reading paused inside it.
     private var handledOffset = 0
     private var timer: (any LoopTimer)?
 
@@ -80,7 +80,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
                     malformed(fault)
                     return bytes.count
                 }
-                // The rest of the frame is for later: it stays in the buffer.
+                // The rest of the frame stays in the buffer until reading resumes.
                 guard handledOffset == 0 else { return used }
                 used += consumed
             case .malformed(let fault):
@@ -114,7 +114,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         link = nil
     }
 
-    /// Ends the connection without telling its link.
+    /// Closes the connection without notifying its link.
     func close() {
         phase = .ended
         timer?.cancel()
@@ -122,7 +122,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         connection?.close()
     }
 
-    /// Ends the connection because it is of no use.
+    /// Closes an unusable connection and notifies its link.
     private func breakOff() {
         close()
         tellLink()
@@ -144,9 +144,9 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         breakOff()
     }
 
-    /// Stops reading requests from a node that does not take its answers, or sends more than is carried out. A
-    /// connection that brings answers is always read: they take no room, and two nodes that waited for each other would
-    /// wait for ever.
+    /// Pauses reading from a peer that does not read its responses, or sends requests faster than they are handled.
+    /// Outbound connections are always read: responses need no buffering, and two nodes that paused each other would
+    /// deadlock.
     func controlFlow() {
         guard !isCaller, let link, let connection else { return }
         let limit: Int = shard.context.settings.handledByteCountPerConnection
@@ -160,7 +160,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         }
     }
 
-    /// Sends the answers that one read has brought about before it goes on, when they are many.
+    /// Pauses reading until the large backlog of responses from this read has been sent.
     private func pauseUntilSent(_ link: PeerLink) {
         guard let connection, !isPaused else { return }
         isPaused = true
@@ -168,9 +168,9 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         link.sendAndSettle()
     }
 
-    // MARK: Greeting
+    // MARK: Handshake
 
-    /// Reads the greeting or its answer; returns how much of the bytes it was.
+    /// Reads the `Hello` or its response, and returns the number of bytes consumed.
     private func greet(_ bytes: UnsafeRawBufferPointer) -> Int {
         if isCaller {
             switch HandshakeAnswer.read(bytes) {
@@ -215,7 +215,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         var bytes = ByteWriter(capacity: 512)
         answer.write(to: &bytes)
         connection?.send(&bytes)
-        guard phase == .greeting else { return }  // sending has shown that the connection is gone
+        guard phase == .greeting else { return }  // the send found the connection closed
         switch answer {
         case .welcome:
             let link: PeerLink = shard.makeAccepted(hello, self)
@@ -238,7 +238,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
 
     // MARK: Messages
 
-    /// Hands over the messages of a frame, or as many of them as there is room for the answers.
+    /// Dispatches the messages of a frame. Stops early if too many responses are unsent.
     ///
     /// Hot: once per frame.
     private func handle(_ payload: UnsafeRawBufferPointer) -> FrameFault? {

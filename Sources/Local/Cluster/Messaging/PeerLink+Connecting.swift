@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// How a link comes by its connection, and what happens when it loses it.
+/// Connecting a link, and handling the loss of its connection.
 extension PeerLink {
-    /// Begins to connect. Messages wait meanwhile.
+    /// Starts connecting. Messages are queued in the meantime.
     func connect() {
         guard let address else { return }
         state = .connecting
@@ -33,7 +33,7 @@ extension PeerLink {
         lose(.unreachable(peer))
     }
 
-    /// The node has answered the greeting.
+    /// Called when the peer has accepted the handshake.
     func opened(_ connection: PeerConnection, _ welcome: Welcome) {
         if role == .addressed { peer = welcome.node }
         wire = connection
@@ -47,7 +47,7 @@ extension PeerLink {
         release()
     }
 
-    /// The node does not want to talk, or is not the one that was wanted.
+    /// Called when the peer has rejected the handshake or is not the expected node.
     func refused(_ refusal: HandshakeRefusal) {
         if encrypts(after: refusal) { return connect() }
         traffic.counts.refusals &+= 1
@@ -58,10 +58,10 @@ extension PeerLink {
                 peer, code: TransportFailure.refusedConnection + UInt16(refusal.code), reason: refusal.reason))
     }
 
-    /// The connection has ended, or was of no use before it was up.
+    /// Called when the connection has closed, or failed before the handshake completed.
     func ended() {
         if state == .open {
-            // A connection that broke is tried again at once, one that broke as soon as it was up is not.
+            // Reconnect without backoff, unless the connection broke right after it was established.
             if shard.now &- openedAtNanoseconds >= 1_000_000_000 {
                 failureCount = 0
                 retryAtNanoseconds = 0
@@ -76,7 +76,7 @@ extension PeerLink {
         lose(.unreachable(peer))
     }
 
-    /// Goes back to having no connection: what waits for it fails.
+    /// Resets the link to the disconnected state and fails its pending requests.
     func lose(_ failure: MessageFailure) {
         wire = nil
         unansweredSince = 0
@@ -86,30 +86,30 @@ extension PeerLink {
         case .outgoing: state = shard.isStopped ? .closed : .idle
         case .addressed, .accepted, .local: state = .closed
         }
-        // Last: who hears of it may use the link again.
+        // This comes last because the notified receivers may use the link again.
         shard.failRequests(of: self, failure)
         if role == .accepted { shard.remove(self) }
     }
 
-    /// Ends the connection, because this node wants so.
+    /// Closes the connection from this side.
     func close(_ failure: MessageFailure) {
         guard state != .closed else { return }
         let former: PeerConnection? = wire
-        // A connection that is still being made is closed when it shows up.
+        // A connection attempt in progress is closed when it completes.
         attempt &+= 1
         lose(failure)
         if shard.isStopped || role != .outgoing { state = .closed }
         former?.close()
     }
 
-    /// Lets the next message try to connect at once.
+    /// Resets the backoff, so that the next message connects immediately.
     func forgetFailures() {
         failureCount = 0
         retryAtNanoseconds = 0
     }
 
-    /// A request has had no answer in time. When nothing at all has come for a while, whatever is between the two nodes may
-    /// have forgotten the connection without telling: the next request gets a new one.
+    /// Handles a request timeout. If nothing at all has arrived for a while, a device between the nodes may have
+    /// dropped the connection silently. It is then closed, and the next request opens a new one.
     func requestExpired(at now: UInt64) {
         guard role == .outgoing, state == .open, unansweredSince != 0 else { return }
         let silence: UInt64 = now &- unansweredSince
@@ -118,12 +118,13 @@ extension PeerLink {
         close(.unreachable(peer))
     }
 
-    /// After so many nanoseconds a node is asked last, or loses its connection. What goes over the bulk lane takes longer.
+    /// The nanoseconds of silence after which a peer is tried last, or its connection is closed. The bulk lane is
+    /// slower.
     private static let noticedSilence: UInt64 = 1_000_000_000
     private static let longestSilence: UInt64 = 3_000_000_000
     private static let longestBulkSilence: UInt64 = 30_000_000_000
 
-    /// Puts the next attempt off: longer with each failure, and not for all links alike.
+    /// Delays the next connection attempt by exponential backoff with jitter.
     private func pauseAttempts() {
         let settings: MessageSettings = shard.context.settings
         let shortest: UInt64 = settings.shortestPause.clampedNanoseconds
@@ -138,7 +139,7 @@ extension PeerLink {
 }
 
 extension Duration {
-    /// The duration in nanoseconds; 0 when it is negative, a day when it is longer.
+    /// The duration in nanoseconds, clamped to between 0 and one day.
     var clampedNanoseconds: UInt64 {
         let parts: (seconds: Int64, attoseconds: Int64) = components
         if parts.seconds < 0 || parts.attoseconds < 0 { return 0 }

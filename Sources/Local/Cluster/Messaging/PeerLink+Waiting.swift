@@ -1,8 +1,8 @@
 import Primitives
 
-/// Messages that wait for their connection, or for a peer that is slow.
+/// Messages that are queued while the link connects or the peer is slow.
 extension PeerLink {
-    /// Sends what has waited and is still wanted.
+    /// Sends the queued messages that have not expired.
     func release() {
         isCongested = false
         guard !waiting.isEmpty else { return }
@@ -10,12 +10,12 @@ extension PeerLink {
         send()
     }
 
-    /// Makes room by dropping what nobody wants any more.
+    /// Frees space by dropping expired messages.
     func dropExpired() {
         rewriteWaiting(framing: false)
     }
 
-    /// Writes the waiting messages anew, without those whose time is up; what the others have left is put into them.
+    /// Rewrites the queue without the expired messages, and updates the remaining timeout in the others.
     private func rewriteWaiting(framing: Bool) {
         let now: UInt64 = shard.now
         var kept = 0

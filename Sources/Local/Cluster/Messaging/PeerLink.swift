@@ -1,25 +1,24 @@
 import Environment
 public import Primitives
 
-/// The way from one loop of this node to another node, over one lane: what a message is written into.
+/// The channel from one loop of this node to a peer over one lane. Messages are written directly into it.
 ///
-///     begin ─▶ the body into `output` ─▶ end ─▶ … ─▶ one frame and one send for each turn of the loop
+///     begin ─▶ the body into `output` ─▶ end ─▶ … ─▶ one frame and one send per loop iteration
 ///
-/// A link that this node began connects when it is first used, and again when it is used after its connection has
-/// broken; it lives as long as the node, so it may be kept. One that was accepted carries answers, and ends with its
-/// connection. Messages wait in `output`, outside of any frame, while the connection is not up or the peer is slow, so
-/// that they can expire.
+/// An outgoing link connects on first use, and reconnects on the next use after its connection breaks. It lives as long
+/// as the node, so callers may keep it. An accepted link carries responses and ends with its connection. While the link
+/// connects or the peer is slow, messages are queued unframed in `output`, so that they can expire.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the link is confined to its loop.
 ///
-/// Hot: for every message. Nothing is allocated when it is warm.
+/// Hot: for every message. It does not allocate once warm.
 public final class PeerLink: @unchecked Sendable {
     enum Role {
         case outgoing
-        /// To an address; who is there shows when it answers. For one request.
+        /// To an address, for a single request. The handshake reveals the node ID.
         case addressed
         case accepted
-        /// To this node itself: nothing leaves the loop.
+        /// To the local node. Messages never leave the loop.
         case local
     }
 
@@ -27,7 +26,7 @@ public final class PeerLink: @unchecked Sendable {
         case idle, connecting, open, closed
     }
 
-    /// Who is at the other end; `.none` while nobody knows.
+    /// The node at the other end, or `.none` while it is unknown.
     public internal(set) var peer: NodeID
     public let lane: Lane
     /// Where the body of a message is written, between `begin` and `end`.
@@ -37,33 +36,33 @@ public final class PeerLink: @unchecked Sendable {
     let role: Role
     let limits: LaneLimits
     let traffic: TrafficCounter
-    /// The place among the links of the loop, and a number that no other link of it has.
+    /// The index among the loop's links, which is reused, and a serial number, which is unique on the loop.
     let index: Int32
     let serial: UInt32
     var state: State = .idle
     var address: SocketAddress?
     var wire: PeerConnection?
     var compresses = false
-    /// Whether the node has sent this one away for not speaking TLS.
+    /// Whether the peer has rejected a plaintext connection.
     var isAskedToEncrypt = false
-    /// Whether the connection has as much unsent as it may.
+    /// Whether the connection has reached its limit of unsent bytes.
     var isCongested = false
-    /// Bytes of requests from here that asynchronous handlers work on.
+    /// The bytes of this link's requests that are in asynchronous handlers.
     var handledByteCount = 0
 
-    /// The deadlines of the messages in `output`, while none of them is in a frame.
+    /// The deadlines of the messages in `output` while they are queued unframed.
     var waiting: ContiguousArray<UInt64> = []
     var earliestDeadline: UInt64 = .max
     private var messageStart = -1
     private var frameStart = -1
     private var isDirty = false
 
-    /// Counts attempts to connect, so that what a former one does late is not taken for this one's.
+    /// Counts connection attempts, so that late events of an earlier attempt are ignored.
     var attempt: UInt32 = 0
     var failureCount = 0
     var retryAtNanoseconds: UInt64 = 0
     var openedAtNanoseconds: UInt64 = 0
-    /// Since when requests have gone out without anything coming back; 0 when none has.
+    /// When the first request since the last sign of the peer was sent, or 0 if there is none.
     var unansweredSince: UInt64 = 0
 
     init(
@@ -83,13 +82,13 @@ public final class PeerLink: @unchecked Sendable {
 
     // MARK: Writing messages
 
-    /// Begins a request. When the outcome is `.ready` the body is to be written into `output`, then `end` called; the
-    /// receiver hears of the request once, later. Otherwise nothing has happened, and it does not.
+    /// Begins a request. If the outcome is `.ready`, the caller writes the body into `output` and calls `end`, and the
+    /// receiver is later notified exactly once. Any other outcome has no effect, and the receiver is not notified.
     ///
-    /// A request to several nodes has one slot for each: the same receiver, and a tag that it understands.
+    /// A request to several nodes uses one slot per node, with the same receiver and tags that the receiver defines.
     ///
-    /// - Parameter placement: the epoch of the placement that the request was planned by; 0 for what follows from none.
-    ///   Who knows that data has moved since then refuses it.
+    /// - Parameter placement: the epoch of the placement that routed the request, or 0 if it does not depend on one. A
+    ///   node that knows that data has moved since then rejects the request.
     public func begin(
         _ verb: Verb, for receiver: any ReplyReceiver, tag: UInt64, timeoutMilliseconds: UInt32, placement: UInt64 = 0
     ) -> SendOutcome {
@@ -108,9 +107,9 @@ public final class PeerLink: @unchecked Sendable {
         return .ready
     }
 
-    /// Takes a slot for an answer to another request than the one that was begun last: to one that its receiver makes of
-    /// what the message says. The message carries the id that is returned, and whoever answers it does so over this link
-    /// (`ReplyPlace.forRequest`). 0, and the receiver hears nothing, when more waits than may wait.
+    /// Reserves a slot for an additional response, to a request that the peer derives from the current message. The
+    /// message must carry the returned ID, and the response arrives over this link (`ReplyPlace.forRequest`). Returns 0
+    /// if too many requests are outstanding; the receiver is then not notified.
     public func expectAnswer(for receiver: any ReplyReceiver, tag: UInt64, timeoutMilliseconds: UInt32) -> UInt64 {
         let now: UInt64 = shard.now
         let deadline: UInt64 = now &+ UInt64(timeoutMilliseconds) &* 1_000_000
@@ -119,7 +118,7 @@ public final class PeerLink: @unchecked Sendable {
         return id
     }
 
-    /// Begins a message without an answer, which is dropped when it has not been read after `timeoutMilliseconds`.
+    /// Begins a one-way message, which is dropped if it has not been read after `timeoutMilliseconds`.
     public func begin(_ verb: Verb, timeoutMilliseconds: UInt32 = 10_000) -> SendOutcome {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else { return outcome }
@@ -127,7 +126,7 @@ public final class PeerLink: @unchecked Sendable {
         return .ready
     }
 
-    /// Begins the answer to a request; false when it cannot be sent.
+    /// Begins the response to a request. Returns false if it cannot be sent.
     func beginAnswer(_ place: ReplyPlace, _ flags: UInt8) -> Bool {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else {
@@ -138,7 +137,8 @@ public final class PeerLink: @unchecked Sendable {
         return true
     }
 
-    /// Tells a reader to ask again, in a few bytes beyond the limit. A congested connection takes no further requests.
+    /// Tells a reader to retry. This exceeds the limit by a few bytes, but a congested connection reads no more
+    /// requests.
     @inline(never)
     private func refuseAsFull(_ place: ReplyPlace) {
         start(place.verbNumber, MessageHeader.response | MessageHeader.failure, place.id, 0, place.deadlineNanoseconds)
@@ -146,15 +146,15 @@ public final class PeerLink: @unchecked Sendable {
         end()
     }
 
-    /// Cold: says of the request that was begun that it is part of a trace.
+    /// Cold: marks the current request as part of a trace.
     func markTraced(_ session: UUID) {
         output.overwrite(MessageHeader.traced, at: messageStart + MessageHeader.flagsOffset)
         output.write(session.high)
         output.write(session.low)
     }
 
-    /// Ends the message: it leaves with the others of this turn of the loop, a large one over the bulk lane. Until then no
-    /// other message to the same node may be begun on that lane or this one.
+    /// Finishes the message. It is sent with the others of this loop iteration, over the bulk lane if it is large.
+    /// Before this call, no other message to the same node may be begun on this lane or the bulk lane.
     public func end() {
         require(messageStart >= 0, "a message is begun before it is ended")
         let byteCount: Int = MessageHeader.end(in: &output, from: messageStart)
@@ -170,7 +170,7 @@ public final class PeerLink: @unchecked Sendable {
         }
     }
 
-    /// Takes a message back that was begun. Its receiver hears nothing.
+    /// Discards the current message. Its receiver is not notified.
     public func abandon() {
         require(messageStart >= 0, "a message is begun before it is abandoned")
         let id: UInt64 = messageID
@@ -178,7 +178,7 @@ public final class PeerLink: @unchecked Sendable {
         dropMessage()
     }
 
-    /// Whether the peer can take a message now.
+    /// Checks whether the link can accept a message now, and connects if necessary.
     private func admit() -> SendOutcome {
         shard.loop.mustBeCurrent()
         require(messageStart < 0, "a message is ended before the next begins")
@@ -199,7 +199,7 @@ public final class PeerLink: @unchecked Sendable {
         return .overloaded
     }
 
-    /// Whether messages stay in the link for now.
+    /// Whether messages are currently queued instead of sent.
     var isWaiting: Bool { isCongested || state == .connecting }
 
     private func start(
@@ -240,12 +240,12 @@ public final class PeerLink: @unchecked Sendable {
         }
     }
 
-    /// Cold: sends a message that is too large for its lane over the bulk lane, or fails it when it is too large for
-    /// that. False when it may go as it is.
+    /// Cold: reroutes a message that is too large for its lane over the bulk lane, or fails it if it is too large for
+    /// that too. Returns false if the message can stay on this link.
     private func sendAnotherWay(_ byteCount: Int) -> Bool {
         if role == .local { return false }
         let isAnswer: Bool = self.isAnswer
-        // An answer goes back on its request's connection as long as it fits.
+        // A response uses the connection of its request as long as it fits.
         let isFit: Bool = byteCount <= limits.messageByteCount
         if isFit, isAnswer || lane == .bulk { return false }
         let id: UInt64 = messageID
@@ -264,7 +264,7 @@ public final class PeerLink: @unchecked Sendable {
         return true
     }
 
-    /// Takes a whole message that was written elsewhere.
+    /// Enqueues a complete message that was written elsewhere.
     func adopt(_ message: [UInt8], deadline: UInt64) -> SendOutcome {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else { return outcome }
@@ -282,7 +282,7 @@ public final class PeerLink: @unchecked Sendable {
 
     // MARK: Sending
 
-    /// Sends what this turn of the loop has written.
+    /// Sends what this loop iteration has written.
     func flush() {
         isDirty = false
         guard state == .open else { return }
@@ -303,32 +303,31 @@ public final class PeerLink: @unchecked Sendable {
         settle()
     }
 
-    /// Sends the frames of `output`, and looks soon whether they have left.
+    /// Sends the frames of `output`, and schedules a congestion check.
     func sendAndSettle() {
         if !isWaiting { _ = sendFrames() }
         settle()
     }
 
-    /// While a connection is being read it leaves what it is given for the end: only then it shows what stays.
+    /// Defers the congestion check, because a connection that is being read holds back its output until the read ends.
     private func settle() {
         shard.loop.execute { [self] in noteCongestion() }
     }
 
     private func noteCongestion() {
         guard state == .open, !isCongested else { return }
-        // What this turn has written is in a frame already.
+        // The messages of this iteration are already framed.
         let unsent: Int = sendFrames() ?? wire?.connection?.unsentByteCount ?? 0
         guard state == .open else { return }
         isCongested = unsent > limits.unsentByteCount
         wire?.controlFlow()
     }
 
-    /// Gives the connection what is written; returns how much of it and of what was before has not left, or nil when
-    /// there is nothing to give.
+    /// Hands the written frames to the connection. Returns its total unsent bytes, or nil if there was nothing to send.
     private func sendFrames() -> Int? {
         guard let wire, let connection = wire.connection, !output.isEmpty else { return nil }
         if frameStart >= 0 { endFrame() }
-        // The connection may end inside of the call, and this link with it.
+        // The connection, and with it this link, may close during the call.
         swap(&output, &shard.sending)
         connection.send(&shard.sending)
         shard.sending.removeAll(keepingAtMost: MessageSettings.keptByteCount)
@@ -346,7 +345,7 @@ public final class PeerLink: @unchecked Sendable {
 
     var isFrameFull: Bool { frameStart >= 0 && output.count &- frameStart >= MessageFrame.fullByteCount }
 
-    /// Forgets everything that is written.
+    /// Discards all unsent messages.
     func clearOutput() {
         output.removeAll(keepingAtMost: MessageSettings.keptByteCount)
         waiting.removeAll(keepingCapacity: true)

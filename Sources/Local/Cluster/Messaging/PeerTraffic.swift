@@ -1,24 +1,24 @@
-/// What has gone between this node and another over one lane.
+/// The traffic counters for one peer and lane.
 package struct TrafficCounts: Equatable, Sendable {
     package var sentMessages: UInt64 = 0
     package var sentBytes: UInt64 = 0
     package var receivedMessages: UInt64 = 0
     package var receivedBytes: UInt64 = 0
-    /// Requests that were answered, that were not in time, and that failed otherwise.
+    /// Requests that got a response, timed out, or failed for another reason.
     package var answeredRequests: UInt64 = 0
     package var timedOutRequests: UInt64 = 0
     package var failedRequests: UInt64 = 0
-    /// Answers that came when nobody waited for them any more.
+    /// Responses that arrived when their request was no longer pending.
     package var lateAnswers: UInt64 = 0
-    /// Messages dropped because their time was up: before they were sent, and before they were read.
+    /// Messages that expired before they were sent, and before they were read.
     package var expiredOutgoing: UInt64 = 0
     package var expiredIncoming: UInt64 = 0
-    /// Messages that were not taken because too much waited, here and there.
+    /// Outgoing and incoming messages that were rejected because of overload.
     package var overloadedOutgoing: UInt64 = 0
     package var overloadedIncoming: UInt64 = 0
-    /// Messages and answers that were lost with their connection, or had none.
+    /// Messages that were lost with their connection, or had no connection.
     package var undelivered: UInt64 = 0
-    /// Attempts to connect, and connections that came up, were refused, or carried what no node sends.
+    /// Connection attempts, and connections that were established, were rejected, or carried malformed data.
     package var attempts: UInt64 = 0
     package var connections: UInt64 = 0
     package var refusals: UInt64 = 0
@@ -36,12 +36,11 @@ package struct TrafficCounts: Equatable, Sendable {
     }
 }
 
-/// The traffic with one node over one lane, and how things stand now.
+/// The traffic counters and current gauges for one peer and lane.
 package struct PeerTraffic: Equatable, Sendable {
     package var node: NodeID
     package var lane: Lane
     package var counts = TrafficCounts()
-    /// Requests that wait for an answer, bytes that have not left, connections that are up.
     package var outstandingRequests = 0
     package var pendingBytes = 0
     package var openConnections = 0
@@ -59,7 +58,7 @@ package struct PeerTraffic: Equatable, Sendable {
     }
 }
 
-/// Counts for the links of one loop with one node and lane; it outlives the links. Confined to the loop.
+/// The counters of one loop for one peer and lane. They outlive the links. Confined to the loop.
 final class TrafficCounter {
     let node: NodeID
     let lane: Lane
@@ -71,7 +70,7 @@ final class TrafficCounter {
     }
 }
 
-/// The node and the lane that something is counted for.
+/// The peer and lane that a counter belongs to.
 struct TrafficKey: Hashable {
     let node: NodeID
     let lane: Lane

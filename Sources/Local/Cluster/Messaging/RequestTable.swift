@@ -1,20 +1,20 @@
 import Primitives
 
-/// The requests of one loop that wait for an answer.
+/// The outstanding requests of one loop.
 ///
-/// A request has one slot for each node that it was sent to. The number of the slot, the loop's and a generation make the
-/// id that travels with the message and comes back with the answer; an answer that comes when the slot has been freed
-/// does not fit the generation, and is dropped.
+/// A request has one slot per destination node. The slot index, the loop index and a generation form the ID that is
+/// sent with the request and returned with the response. A response that arrives after its slot was freed does not
+/// match the generation and is dropped.
 ///
 ///     id = generation (32 bits) │ loop (8) │ slot (24)
 ///
-/// Deadlines are in a wheel of buckets, each a tick wide, which slots enter and leave in constant time: nearly all
-/// requests are answered long before their deadline. A pure structure; the owner has the clock and the timer.
+/// Deadlines are kept in a timing wheel with one bucket per tick. Insertion and removal take constant time, which
+/// matters because nearly all requests complete long before their deadline. The owner provides the clock and the timer.
 ///
-/// Hot: once in and once out for every request. Nothing is allocated when it has once held as many. Its memory is its own,
-/// because an array is asked at each of the dozen writes of a request whether it is shared; `place(of:)` checks what comes from outside.
+/// Hot: one insertion and one removal per request. It allocates only to grow. It manages its own memory, because an
+/// array would check for uniqueness on each of a request's dozen writes. `place(of:)` validates IDs from outside.
 package final class RequestTable {
-    /// What a slot held.
+    /// The contents of a slot that was freed.
     package struct Taken {
         package let receiver: any ReplyReceiver
         package let tag: UInt64
@@ -28,10 +28,10 @@ package final class RequestTable {
         var generation: UInt32 = 1
         /// Negative while the slot is free.
         var link: Int32 = -1
-        /// The neighbours in the bucket; of a free slot, the next free one.
+        /// The neighbors in the bucket. In a free slot, `next` is the next free slot.
         var next: Int32 = -1
         var previous: Int32 = -1
-        /// The neighbours among the requests of the same link.
+        /// The neighbors among the requests of the same link.
         var nextOfLink: Int32 = -1
         var previousOfLink: Int32 = -1
     }
@@ -42,7 +42,7 @@ package final class RequestTable {
         var count: Int32 = 0
     }
 
-    /// A tick is 2^23 ns, about 8.4 ms: a request ends up to as much after its deadline, and never before it.
+    /// A tick is 2^23 ns, about 8.4 ms. A request expires up to one tick after its deadline, and never before it.
     package static let tickShift: UInt64 = 23
     private static let bucketCount = 2_048
     private static let bucketMask: UInt64 = 2_047
@@ -51,12 +51,12 @@ package final class RequestTable {
     private let limit: Int
     private let limitPerLink: Int
     private var slots: UnsafeMutableBufferPointer<Slot> = .allocate(capacity: 0)
-    /// Slots that have been used.
+    /// The number of slots that have ever been used.
     private var slotCount = 0
     private var links: UnsafeMutableBufferPointer<LinkRequests> = .allocate(capacity: 0)
     private let buckets: UnsafeMutableBufferPointer<Int32> = .allocate(capacity: RequestTable.bucketCount)
     private var firstFree: Int32 = -1
-    /// The first tick whose deadlines have not all been looked at.
+    /// The first tick whose deadlines have not all been processed.
     private var tick: UInt64 = 0
     package private(set) var count = 0
 
@@ -74,7 +74,7 @@ package final class RequestTable {
         buckets.deallocate()
     }
 
-    /// The loop that gave out an id.
+    /// Returns the index of the loop that issued an ID.
     package static func loopIndex(of id: UInt64) -> Int { Int(id >> 24 & 0xFF) }
 
     package static func tick(of nanoseconds: UInt64) -> UInt64 { nanoseconds >> tickShift &+ 1 }
@@ -83,7 +83,7 @@ package final class RequestTable {
         link >= 0 && Int(link) < links.count ? Int(links[Int(link)].count) : 0
     }
 
-    /// Gives a request a slot; returns its id, or 0 when there are too many.
+    /// Allocates a slot for a request. Returns its ID, or 0 if a limit is reached.
     package func add(
         _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, now: UInt64, deadline: UInt64
     ) -> UInt64 {
@@ -101,25 +101,25 @@ package final class RequestTable {
         return UInt64(slots[place].generation) << 32 | UInt64(loopIndex) << 24 | UInt64(place)
     }
 
-    /// The link of a request that waits; −1 when none waits under this id.
+    /// Returns the link of an outstanding request, or −1 if there is none with this ID.
     package func link(of id: UInt64) -> Int32 {
         guard let place = place(of: id) else { return -1 }
         return slots[place].link
     }
 
-    /// Ends a request; nil when none waits under this id.
+    /// Removes a request. Returns nil if there is none with this ID.
     package func take(_ id: UInt64) -> Taken? {
         guard let place = place(of: id) else { return nil }
         return free(Int32(truncatingIfNeeded: place))
     }
 
-    /// Ends a request of a link, whichever; nil when it has none.
+    /// Removes any one request of a link. Returns nil if the link has none.
     package func takeAny(of link: Int32) -> Taken? {
         guard link >= 0, Int(link) < links.count, links[Int(link)].first >= 0 else { return nil }
         return free(links[Int(link)].first)
     }
 
-    /// Counts a request among those of another link, because it goes that way.
+    /// Reassigns a request to the link that it was rerouted to.
     package func move(_ id: UInt64, to link: Int32) {
         guard let place = place(of: id) else { return }
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { makeRoom(for: link) }
@@ -128,11 +128,11 @@ package final class RequestTable {
         enter(index, link)
     }
 
-    /// Ends a request whose deadline has passed; nil when there is none left.
+    /// Removes one expired request. Returns nil if there is none.
     package func takeExpired(now: UInt64) -> Taken? {
         let current: UInt64 = now >> RequestTable.tickShift
         guard count > 0 else { return nil }
-        // One turn of the wheel has seen every bucket.
+        // One revolution of the wheel visits every bucket.
         if current > tick, current - tick > RequestTable.bucketMask { tick = current - RequestTable.bucketMask }
         while tick <= current {
             var index: Int32 = buckets[Int(tick & RequestTable.bucketMask)]
@@ -145,7 +145,7 @@ package final class RequestTable {
         return nil
     }
 
-    /// A time before which no request expires; nil when none waits.
+    /// A lower bound for the next expiry, or nil if no request is outstanding.
     package var nextDeadlineNanoseconds: UInt64? {
         guard count > 0 else { return nil }
         for offset in 0..<UInt64(RequestTable.bucketCount)

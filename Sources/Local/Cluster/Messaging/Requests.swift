@@ -1,23 +1,23 @@
-/// Who waits for answers: one object for as many requests as it likes, told apart by their tags.
+/// Receives responses. One object can serve any number of requests, which it distinguishes by tag.
 ///
-/// Every request that a link took is ended by one of the two calls, once, on the loop that sent it, after the call that
-/// sent it has returned.
+/// Every request that a link accepts ends with exactly one of the two calls. The call happens on the sending loop,
+/// after the sending call has returned.
 public protocol ReplyReceiver: AnyObject {
-    /// The node has answered. The body is valid for the duration of the call.
+    /// Delivers the response. The body is valid only during the call.
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan)
 
-    /// There is no answer, and none will come.
+    /// Reports that the request failed and no response will follow.
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure)
 }
 
-/// Who carries out the requests of a verb that come to a loop, there and at once.
+/// Handles the requests of a verb synchronously, on the loop where they arrive.
 public protocol RequestHandler: AnyObject {
-    /// A request has come. The body is valid for the duration of the call.
+    /// Handles a request. The body is valid only during the call.
     ///
-    /// The answer may be written before the call returns, or later (`ShardMessages.beginReply`), or never.
+    /// The response may be written before the call returns, later (`ShardMessages.beginReply`), or never.
     func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace)
 
-    /// A request will most likely be received a few requests later: a chance to have memory fetched, and for nothing else.
+    /// Announces a request that will probably be received shortly. Use it only to prefetch memory.
     func expect(_ verb: Verb, body: RawSpan)
 }
 
@@ -25,23 +25,23 @@ extension RequestHandler {
     public func expect(_ verb: Verb, body: RawSpan) {}
 }
 
-/// Where the answer to a request goes: a few numbers, so that it can be kept for as long as the answer takes. When the
-/// connection has gone meanwhile, or the time is up, the answer goes nowhere.
+/// The return address of a request. It is a few integers, so it can be kept for as long as the response takes. If the
+/// connection has closed or the deadline has passed by then, the response is dropped.
 public struct ReplyPlace: Equatable, Sendable {
-    /// The loop that has the connection, and where replies are to be written.
+    /// The loop that owns the connection. Responses must be written there.
     public let loopIndex: Int32
-    /// The link of the connection, and which one of those that have had its place.
+    /// The index of the link, and its serial number, which detects reuse of the index.
     let link: Int32
     let serial: UInt32
     let verbNumber: UInt8
-    /// The number of its trace on the loop (`OpenTraces`); 0 for none.
+    /// The number of the request's trace on the loop (`OpenTraces`), or 0 for none.
     @usableFromInline let trace: UInt16
     let id: UInt64
-    /// When whoever asked stops waiting, by this node's monotonic clock.
+    /// When the sender stops waiting, on this node's monotonic clock.
     public let deadlineNanoseconds: UInt64
 
-    /// Where the answer to another request of the same sender goes, which came in the same message
-    /// (`PeerLink.expectAnswer`). An id that it did not give out goes nowhere.
+    /// Returns the address for another request that came in the same message (`PeerLink.expectAnswer`). A response with
+    /// an ID that the sender did not issue is dropped.
     public func forRequest(_ id: UInt64) -> ReplyPlace {
         ReplyPlace(
             loopIndex: loopIndex, link: link, serial: serial, verbNumber: verbNumber, trace: 0, id: id,
@@ -54,25 +54,25 @@ public struct ReplyPlace: Equatable, Sendable {
             deadlineNanoseconds: deadlineNanoseconds)
     }
 
-    /// Whether whoever asked wants to know what is done for it (`ShardMessages.trace`).
+    /// Whether the sender traces the request (`ShardMessages.trace`).
     @inlinable public var isTraced: Bool { trace != 0 }
 
-    /// Whether an answer is wanted; what is written for a place that wants none goes nowhere.
+    /// Whether the sender expects a response. If not, a response is dropped.
     public var isWanted: Bool { id != 0 }
 }
 
-/// Whether a link takes a message.
+/// Whether a link accepts a message.
 public enum SendOutcome: UInt8, Sendable {
-    /// It does: now the body is written, and then `end` is called.
+    /// The caller must now write the body and call `end`.
     case ready
-    /// There is no connection, and it is too early to try again, or nobody knows the node's address.
+    /// There is no connection and the link is backing off, or the node's address is unknown.
     case unreachable
-    /// More waits than may wait.
+    /// Too many messages are queued or outstanding.
     case overloaded
     /// This node is stopping.
     case closed
 
-    /// The same as who waits for an answer would be told it.
+    /// Returns the equivalent failure, or nil for `.ready`.
     @inlinable
     public func failure(of node: NodeID) -> MessageFailure? {
         switch self {

@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// What happens to messages that come in, and how their answers go back.
+/// Dispatching incoming messages and sending their responses.
 extension ShardMessages {
-    /// Hands a message to whom it is for.
+    /// Dispatches a message to its request handler or reply receiver.
     ///
     /// Hot: once per message.
     func dispatch(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink) {
@@ -38,10 +38,10 @@ extension ShardMessages {
         }
     }
 
-    /// How many requests a handler is told of before it receives them.
+    /// How many requests ahead a handler may prefetch.
     static var expectedCount: Int { 8 }
 
-    /// Tells the handler of the request at an offset of a frame that it will come; returns where the next one is.
+    /// Announces the request at `offset` of a frame to its handler. Returns the offset of the next message.
     func expect(at offset: Int, of payload: UnsafeRawBufferPointer) -> Int {
         guard let header = MessageHeader(payload, at: offset) else { return payload.count }
         let end: Int = offset &+ header.messageByteCount
@@ -52,8 +52,8 @@ extension ShardMessages {
         return end
     }
 
-    /// Cold: refuses a request that goes where its sender's placement says, and the data has moved. Whoever sent it learns
-    /// from the answer's header that it is behind.
+    /// Cold: rejects a request that was routed by a stale placement. The sender learns from the epoch in the response
+    /// header that it is behind.
     private func refusesAsStale(_ header: MessageHeader, _ place: ReplyPlace) -> Bool {
         guard let verb = Verb(rawValue: header.verbNumber), verb.followsPlacement else { return false }
         fail(
@@ -69,7 +69,7 @@ extension ShardMessages {
                 link.traffic.counts.lateAnswers &+= 1
                 return
             }
-            // A large answer came on a connection of its own, and the request was another loop's.
+            // A large response arrived on a separate connection, and its request belongs to another loop.
             let bytes = [UInt8](body)
             let sibling: ShardMessages = siblings[loopIndex]
             let node: NodeID = link.peer
@@ -88,7 +88,7 @@ extension ShardMessages {
         _ counter: TrafficCounter
     ) {
         let sent: Int32 = requests.link(of: header.id)
-        // Only who was asked can answer.
+        // Only the node that the request was sent to may respond.
         guard sent >= 0, sent == index || link(at: sent)?.peer == node, let taken = requests.take(header.id) else {
             counter.counts.lateAnswers &+= 1
             return
@@ -110,7 +110,7 @@ extension ShardMessages {
         }
     }
 
-    /// Hands over what this node has sent to itself.
+    /// Dispatches the messages that this node has sent to itself.
     func deliverLocally(_ link: PeerLink) {
         swap(&link.output, &local)
         local.withUnsafeBytes { bytes in
@@ -125,17 +125,17 @@ extension ShardMessages {
         local.removeAll(keepingAtMost: MessageSettings.keptByteCount)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Begins the answer to a request: its body is to be written into the `output` of the link that is returned, and
-    /// then `end` called there. Nil when nobody waits for it any more.
+    /// Begins the response to a request. The caller writes the body into the `output` of the returned link and calls
+    /// its `end`. Returns nil if the sender no longer waits for it.
     ///
     /// Hot: once per request.
     public func beginReply(_ place: ReplyPlace) -> PeerLink? {
         beginReply(place, MessageHeader.response)
     }
 
-    /// Answers that the request could not be carried out: a code that the verb defines, and words.
+    /// Responds with a failure: a code that the verb defines, and a message.
     public func fail(_ place: ReplyPlace, code: UInt16, reason: String) {
         guard isHere(place) else {
             siblings.first { $0.isHere(place) }?.run { $0.fail(place, code: code, reason: reason) }
@@ -164,7 +164,7 @@ extension ShardMessages {
 
     // MARK: Large messages
 
-    /// Sends a whole message over the bulk lane. A request that cannot go fails.
+    /// Sends a complete message over the bulk lane. Fails the request if it cannot be sent.
     func sendBulk(_ message: [UInt8], _ id: UInt64, isAnswer: Bool, from link: PeerLink) {
         let bulk: PeerLink = self.link(to: link.peer, lane: .bulk)
         let milliseconds: UInt32 = message.withUnsafeBytes {
@@ -179,8 +179,8 @@ extension ShardMessages {
         }
     }
 
-    /// Fails a request whose message cannot be sent, once the call that sends it has returned. Whoever asked for an
-    /// answer that cannot be sent is told instead.
+    /// Fails a request that cannot be sent, after the sending call has returned. For a response that cannot be sent, it
+    /// sends a failure to the requester instead.
     func failLater(_ id: UInt64, isAnswer: Bool, _ link: PeerLink, _ failure: MessageFailure) {
         link.traffic.counts.undelivered &+= 1
         if isAnswer {
@@ -197,7 +197,7 @@ extension ShardMessages {
 
     // MARK: Asynchronous handlers
 
-    /// Has an asynchronous handler carry out a request, on the first loop.
+    /// Runs the asynchronous handler of a request on loop 0.
     private func handleSlowly(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
         guard let verb = Verb(rawValue: place.verbNumber), let handler = context.handler(of: verb) else {
             return failUnhandled(place)

@@ -1,13 +1,13 @@
 import Environment
 
-/// Requests that were planned by a placement which this node has not reached.
+/// Requests that were routed by a placement that this node has not applied yet.
 ///
-/// Such a node may still have the rows of a table that was dropped and recreated with the same id, or may not know yet
-/// that it has missed ranges. So it catches up before it answers.
+/// Such a node may still have the rows of a table that was dropped and recreated with the same ID, or may not know yet
+/// that it has missed ranges. It therefore catches up before it responds.
 extension ShardMessages {
     private static let lagPatience: Duration = .seconds(1)
 
-    /// Cold: returns whether the request waits for the epoch in its header, or has been refused.
+    /// Cold: returns true if the request now waits for the epoch in its header, or has been rejected.
     @inline(never)
     func postpones(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace)
         -> Bool
@@ -38,7 +38,7 @@ extension ShardMessages {
 }
 
 extension MessageService {
-    /// Has requests wait until the node acts by the placement that they were planned by. Called once, at start.
+    /// Makes requests wait until the node has applied the placement that routed them. Called once, at startup.
     package func postponeRequests(until applied: AppliedEpoch) {
         for shard in shards {
             shard.run { shard in

@@ -1,16 +1,16 @@
 import Environment
 import Primitives
 
-/// Requests and answers on their way from one loop of a node to another.
+/// A batch of requests and responses that one loop passes to another loop of the same node.
 ///
-/// `Sendable` is unchecked because one loop has it at a time.
+/// `Sendable` is unchecked because one loop owns it at a time.
 final class LoopParcel: @unchecked Sendable {
     struct Entry {
-        /// Nil for an answer.
+        /// Nil for a response.
         let verb: Verb?
         let sender: NodeID
         let place: ReplyPlace
-        /// Where it is in `bodies`.
+        /// The range in `bodies`.
         let body: Range<Int>
     }
 
@@ -18,21 +18,21 @@ final class LoopParcel: @unchecked Sendable {
     var bodies = ByteWriter(capacity: 1_024)
     var target: ShardMessages?
 
-    /// So many are kept by a loop, with so much memory each.
+    /// How many spare batches a loop keeps, and the capacity that each keeps.
     static let kept: (count: Int, byteCount: Int) = (32, 64 << 10)
 }
 
-/// A connection lives on one loop, and what a request is about may be another's. All that a turn of a loop has for another goes
-/// there together and in its order, and so do the answers.
+/// Forwarding between loops. A connection lives on one loop, but a request's data may belong to another. All requests
+/// and responses that one loop iteration produces for another loop are passed together and in order.
 ///
-/// Hot: on a node of several shards most requests to a replica go this way. Nothing is allocated when it is warm.
+/// Hot: on a node with several shards, most replica requests take this path. It does not allocate once warm.
 extension ShardMessages {
-    /// Has another loop's handler of a verb receive a request. It answers with `reply` or `fail`.
+    /// Passes a request to the verb's handler on another loop, which responds with `reply` or `fail`.
     public func pass(_ verb: Verb, from sender: NodeID, body: RawSpan, reply place: ReplyPlace, to loopIndex: Int) {
         post(verb, sender, place, body, to: loopIndex)
     }
 
-    /// Answers a request that has come to any loop.
+    /// Responds to a request that arrived on any loop.
     public func reply(_ place: ReplyPlace, _ body: RawSpan) {
         guard isHere(place) else { return post(nil, .none, place, body, to: Int(place.loopIndex)) }
         guard let link = beginReply(place) else { return }
@@ -40,11 +40,11 @@ extension ShardMessages {
         link.end()
     }
 
-    /// Whether this loop has the connection of a request.
+    /// Whether this loop owns the connection of a request.
     func isHere(_ place: ReplyPlace) -> Bool { Int(place.loopIndex) == loopIndex }
 
     private func post(_ verb: Verb?, _ sender: NodeID, _ place: ReplyPlace, _ body: RawSpan, to index: Int) {
-        // There are none once the node stops.
+        // `siblings` is empty once the node stops.
         guard index < siblings.count else { return }
         let parcel: LoopParcel = (index < parcels.count ? parcels[index] : nil) ?? openParcel(for: index)
         let start: Int = parcel.bodies.count

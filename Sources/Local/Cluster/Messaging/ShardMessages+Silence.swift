@@ -1,16 +1,16 @@
 import Environment
 import Primitives
 
-/// Nodes that do not answer this loop, or cannot be reached, whatever others say of them.
+/// Tracks peers that do not respond to this loop or cannot be reached from it, regardless of gossip.
 ///
-///     a request without any sign for a second, no connection ─▶ silent ─▶ asked for a sign every two seconds ─▶ heard
+///     no response for a second, or no connection ─▶ silent ─▶ pinged every two seconds ─▶ responds ─▶ not silent
 extension ShardMessages {
     private static let probeInterval: Duration = .seconds(2)
     private static let probeTimeoutMilliseconds: UInt32 = 1_500
 
-    /// Whether a node is silent: whoever has a choice asks it last.
+    /// Whether a node is silent. Callers that have a choice of replicas try it last.
     ///
-    /// Hot: once for each replica that a read may ask.
+    /// Hot: once per candidate replica of a read.
     public func isSilent(_ node: NodeID) -> Bool {
         !silentNodes.isEmpty && silentNodes.contains(node)
     }
@@ -21,7 +21,7 @@ extension ShardMessages {
         if silenceTimer == nil { probeLater() }
     }
 
-    /// Something has come from a node.
+    /// Records that data has arrived from a node.
     func heard(_ node: NodeID) {
         if !silentNodes.isEmpty { silentNodes.removeAll { $0 == node } }
     }
@@ -33,11 +33,11 @@ extension ShardMessages {
         }
     }
 
-    /// Asks for a sign, so that no request of a client has to find out.
+    /// Pings the silent nodes, so that no client request has to test them.
     private func probe() {
         guard !isStopped else { return }
         silentNodes.removeAll { directory.places[$0] == nil }
-        // A heartbeat that is older than any says nothing.
+        // This heartbeat is older than any real one, so the peer ignores it.
         let body: [UInt8] = GossipMessage(heartbeat: Heartbeat(generation: 0, milliseconds: 0)).bytes
         for node in silentNodes {
             let link: PeerLink = link(to: node, lane: .data)
@@ -50,7 +50,7 @@ extension ShardMessages {
         if !silentNodes.isEmpty { probeLater() }
     }
 
-    /// That an answer comes is all there is to know.
+    /// Discards the response, because only its arrival matters.
     private final class UnheardAnswer: ReplyReceiver {
         func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {}
         func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {}

@@ -2,23 +2,22 @@ import Environment
 import Primitives
 import Synchronization
 
-/// The messages of one loop: its links to other nodes, the requests that wait for answers, and who carries out what
-/// comes.
+/// The messaging state of one loop: its links to other nodes, its outstanding requests and its request handlers.
 ///
-/// Confined to its loop; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the object is confined to its loop.
 public final class ShardMessages: @unchecked Sendable {
     let context: MessageContext
     let loop: any Loop
     let loopIndex: Int
     let requests: RequestTable
-    /// The same of the other loops, by their index.
+    /// The instances of all loops, by loop index.
     var siblings: [ShardMessages] = []
-    /// What this turn has for them (`ShardMessages+Siblings`).
+    /// The batches that this iteration has collected for other loops (`ShardMessages+Siblings`).
     var parcels: [LoopParcel?] = []
     var hasParcels = false
     var spareParcels: [LoopParcel] = []
 
-    /// Links by their index; those to nodes also by node, lane for lane.
+    /// Links by index. Links to nodes are also in `linksByNode`, one per lane.
     private var links: ContiguousArray<PeerLink?> = []
     private var freeLinks: [Int32] = []
     private var nextSerial: UInt32 = 1
@@ -28,13 +27,13 @@ public final class ShardMessages: @unchecked Sendable {
     private(set) var directory = PeerDirectory([])
     private var handlers: ContiguousArray<(any RequestHandler)?> = ContiguousArray(repeating: nil, count: 256)
 
-    /// Memory that links lend each other: for the compressor, and for messages that are written anew.
+    /// Scratch buffers that the links share, for compression and for rewriting messages.
     var scratch = ByteWriter(capacity: 16)
     var held = ByteWriter(capacity: 16)
     var local = ByteWriter(capacity: 16)
     var sending = ByteWriter(capacity: 16)
     var openTraces = OpenTraces()
-    /// Bytes of requests that asynchronous handlers work on.
+    /// The bytes of requests that are in asynchronous handlers.
     private var handledByteCount = 0
 
     private var dirty: ContiguousArray<PeerLink> = []
@@ -44,23 +43,23 @@ public final class ShardMessages: @unchecked Sendable {
     private var isReading = false
     private(set) var isStopped = false
 
-    /// What a turn of the loop asks the clocks for once.
+    /// Clock readings, cached for one loop iteration.
     private var hasTurn = false
     private var turnNanoseconds: UInt64 = 0
     private(set) var turnClock: Int64 = 0
     private(set) var turnEpoch: UInt64 = 0
-    /// Requests that were planned by an older placement than that of this epoch are refused.
+    /// Requests that were routed by a placement older than this epoch are rejected.
     public internal(set) var requiredEpoch: UInt64 = 0
-    /// Requests that were planned by a newer placement than that of this epoch may have to wait (`ShardMessages+Lag`).
+    /// Requests that were routed by a placement newer than this epoch may have to wait (`ShardMessages+Lag`).
     var actedEpoch: UInt64 = .max
     var applied: AppliedEpoch?
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
-    /// The latest epoch of others that the node has been told of, and when.
+    /// The latest peer epoch that was reported to the node, and when.
     private var toldEpoch: UInt64 = 0
     private var toldEpochNanoseconds: UInt64 = 0
 
-    /// Nodes that have not answered lately (`ShardMessages+Silence`).
+    /// The nodes that have not responded recently (`ShardMessages+Silence`).
     var silentNodes: [NodeID] = []
     var silenceTimer: (any LoopTimer)?
 
@@ -77,12 +76,12 @@ public final class ShardMessages: @unchecked Sendable {
             limitPerLink: context.settings.outstandingCountPerLink)
     }
 
-    /// The formats that the cluster writes.
+    /// The format version that the cluster writes.
     package var formats: Formats { context.identity.written }
 
     // MARK: Links
 
-    /// The link to a node. It stays the same for the life of the process, so it may be kept.
+    /// Returns the link to a node. It stays the same for the life of the process, so callers may keep it.
     public func link(to node: NodeID, lane: Lane) -> PeerLink {
         loop.mustBeCurrent()
         if let known = linksByNode[node] { return known[Int(lane.rawValue)] }
@@ -98,10 +97,10 @@ public final class ShardMessages: @unchecked Sendable {
         return made[Int(lane.rawValue)]
     }
 
-    /// Whether a node is a member whose address is known. Asked before a link is made to a node that a message names.
+    /// Whether a node is a member with a known address. Check this before creating a link to a node named in a message.
     public func knows(_ node: NodeID) -> Bool { directory.places[node] != nil }
 
-    /// A link for one request to whoever is at an address.
+    /// Creates a link for a single request to an address.
     func link(toAddress address: SocketAddress) -> PeerLink {
         let link: PeerLink = insert(.addressed, peer: .none, lane: .bulk, address: address)
         if isStopped { link.state = .closed }
@@ -117,7 +116,7 @@ public final class ShardMessages: @unchecked Sendable {
         if let place = directory.places[hello.sender], place.address != hello.address {
             context.callbacks.addressSeen(hello.sender, hello.address)
         }
-        // Whoever calls is up: there is no reason to wait with calling it.
+        // The peer is evidently up, so outgoing links to it need not back off.
         for sibling in siblings { sibling.run { $0.forgetFailures(of: hello.sender) } }
         return link
     }
@@ -150,7 +149,7 @@ public final class ShardMessages: @unchecked Sendable {
         for link in linksByNode[node] ?? [] { link.forgetFailures() }
     }
 
-    /// Takes another table of members: links to nodes that have moved or gone lose their connections.
+    /// Applies a new member table. Closes the connections to nodes that have moved or left.
     func apply(_ directory: PeerDirectory) {
         self.directory = directory
         for link in links {
@@ -165,7 +164,7 @@ public final class ShardMessages: @unchecked Sendable {
         }
     }
 
-    /// Ends all connections with a node.
+    /// Closes all connections to a node.
     func disconnect(_ node: NodeID) {
         for link in links {
             guard let link, link.peer == node, link.role != .local, link.state != .idle else { continue }
@@ -202,8 +201,8 @@ public final class ShardMessages: @unchecked Sendable {
         identity(for: link).hello(to: link.peer, lane: link.lane, epoch: context.epoch.load(ordering: .relaxed))
     }
 
-    /// Who this node is to the other end of a link. Whoever is at a mere address is asked which cluster it is of: to a
-    /// node of another one this node says nothing of its own.
+    /// Returns the identity to present over a link. An `addressed` link is used to ask which cluster the peer belongs
+    /// to, so it omits the cluster ID.
     func identity(for link: PeerLink) -> MessageIdentity {
         var identity: MessageIdentity = context.identity
         if link.role == .addressed { identity.clusterID = UUID(high: 0, low: 0) }
@@ -216,9 +215,9 @@ public final class ShardMessages: @unchecked Sendable {
         return answer
     }
 
-    // MARK: Turns of the loop
+    // MARK: Loop iterations
 
-    /// Monotonic nanoseconds, as they were when this turn first asked.
+    /// Monotonic nanoseconds, as of the first reading in this loop iteration.
     public var now: UInt64 {
         if !hasTurn { beginTurn() }
         return turnNanoseconds
@@ -242,7 +241,7 @@ public final class ShardMessages: @unchecked Sendable {
         flush()
     }
 
-    /// A connection has ended while it was being read: nobody will say that this was all.
+    /// Called when a connection closes during a read, in which case `endReading` is never called.
     func readingStopped() {
         guard isReading else { return }
         isReading = false
@@ -263,7 +262,7 @@ public final class ShardMessages: @unchecked Sendable {
         }
     }
 
-    /// Sends what has been written since the last time. A loop does so by itself at the end of each turn.
+    /// Sends what has been written since the last flush. Runs automatically at the end of each loop iteration.
     public func flush() {
         loop.mustBeCurrent()
         guard !isFlushing else { return }
@@ -274,13 +273,13 @@ public final class ShardMessages: @unchecked Sendable {
         if hasParcels { sendParcels() }
         isFlushing = false
         hasTurn = false
-        // What the messages to this node itself have brought about leaves in the next turn.
+        // Messages that local delivery has produced are sent in the next iteration.
         if !dirty.isEmpty { scheduleFlush() }
     }
 
     // MARK: Deadlines
 
-    /// Has the timer go off in time for a deadline.
+    /// Makes sure that the timer fires in time for a deadline.
     func awaitDeadline(_ deadline: UInt64) {
         loop.mustBeCurrent()
         let due: UInt64 = RequestTable.tick(of: deadline) << RequestTable.tickShift
@@ -291,7 +290,7 @@ public final class ShardMessages: @unchecked Sendable {
         timer?.cancel()
         timerNanoseconds = nanoseconds
         let delay: UInt64 = nanoseconds > now ? nanoseconds - now : 0
-        // No weak reference: an object that has ever had one is slower to retain and release for ever.
+        // No weak reference: an object that has ever had one is permanently slower to retain and release.
         timer = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in timerFired() }
     }
 
@@ -318,10 +317,10 @@ public final class ShardMessages: @unchecked Sendable {
         }
     }
 
-    // MARK: What other parts of this loop need
+    // MARK: Services for this loop
 
-    /// Has the requests of a verb that come to this loop carried out here and at once. May be called from anywhere, also
-    /// while messages come already: a node talks to others before it has its data.
+    /// Registers a synchronous handler for a verb on this loop. May be called from anywhere, even while messages
+    /// arrive, because a node talks to its peers before its storage is open.
     public func handle(_ verb: Verb, by handler: any RequestHandler) {
         let box = HandlerBox(handler: handler)
         run { $0.handlers[Int(verb.rawValue)] = box.handler }
@@ -338,7 +337,7 @@ public final class ShardMessages: @unchecked Sendable {
         index >= 0 && Int(index) < links.count ? links[Int(index)] : nil
     }
 
-    /// The counter of a node and lane. Strangers beyond the bound share one.
+    /// Returns the counters for a peer and lane. Unknown peers beyond `counterCount` share one set.
     func traffic(of node: NodeID, _ lane: Lane) -> TrafficCounter {
         let isKnown: Bool = counters.count < ShardMessages.counterCount || directory.places[node] != nil
         let key = TrafficKey(node: isKnown ? node : .none, lane: lane)
@@ -366,7 +365,7 @@ public final class ShardMessages: @unchecked Sendable {
         return Array(found.values)
     }
 
-    /// A node knows a later epoch than this one: tells of it, again only when some time has passed in vain.
+    /// Reports that a peer has a later epoch. The same epoch is reported at most once a second.
     package func saw(_ epoch: UInt64, of node: NodeID) {
         guard epoch > turnEpoch else { return }
         // The epochs of another cluster say nothing about this one.
@@ -377,7 +376,7 @@ public final class ShardMessages: @unchecked Sendable {
         context.callbacks.epochSeen(node, epoch)
     }
 
-    /// Whether asynchronous handlers may take on as much more; counts it then.
+    /// Reserves capacity in the asynchronous handlers. Returns false if the limit would be exceeded.
     func beginHandling(_ byteCount: Int, _ link: PeerLink) -> Bool {
         guard handledByteCount + byteCount <= context.settings.handledByteCount else { return false }
         handledByteCount += byteCount
@@ -392,7 +391,7 @@ public final class ShardMessages: @unchecked Sendable {
         link.wire?.controlFlow()
     }
 
-    /// Runs `body` on the loop: at once when the caller is on it.
+    /// Runs `body` on the loop, synchronously if the caller is already on it.
     func run(_ body: @escaping @Sendable (ShardMessages) -> Void) {
         if loop.isCurrent { body(self) } else { loop.execute { body(self) } }
     }

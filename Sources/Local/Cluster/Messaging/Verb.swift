@@ -1,6 +1,6 @@
-/// What a message between nodes is about.
+/// The type of an internode message.
 ///
-/// The raw value is on the wire: a number is never used again for something else.
+/// The raw value is sent on the wire, so a number must never be reused.
 public enum Verb: UInt8, Sendable, CaseIterable {
     // Liveness.
     case ping = 1
@@ -9,16 +9,16 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case hello = 4
     case goodbye = 5
     case clock = 6
-    /// Whether the asked node hears from another one.
+    /// Asks whether the receiver is in contact with a third node.
     case hears = 7
 
-    // Agreement on the cluster's metadata.
+    // Consensus on the cluster metadata.
     case metadataFetch = 16
     case metadataPrepare = 17
     case metadataAccept = 18
     case metadataCommit = 19
 
-    // Rows.
+    // Reads and writes.
     case mutation = 32
     case readRow = 33
     case readRange = 34
@@ -37,12 +37,12 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case paxosPropose = 49
     case paxosCommit = 50
 
-    // What replicas missed.
+    // Hints and the batchlog.
     case hint = 64
     case batchStore = 65
     case batchRemove = 66
 
-    // Whole ranges of tables, from node to node.
+    // Streaming.
     case streamOpen = 84
     case streamFile = 85
     case streamRows = 86
@@ -50,13 +50,13 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case streamTruncated = 88
     case streamDeletions = 89
 
-    // Changes of the ring.
+    // Ring changes.
     case ringBarrier = 96
     case ringPull = 97
     case ringArrival = 98
     case ringClear = 99
 
-    // Making replicas equal.
+    // Repair.
     case repairCut = 128
     case repairLeaves = 129
     case repairUnits = 130
@@ -87,7 +87,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
 }
 
 extension Verb {
-    /// Whether a request of it goes where the sender's placement of the data says.
+    /// Whether requests of this verb are routed by the sender's data placement.
     var followsPlacement: Bool {
         switch self {
         case .mutation, .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .forwardedMutation: true
@@ -96,8 +96,8 @@ extension Verb {
         }
     }
 
-    /// Whether a replica must have reached the sender's placement first. Mutations have their tickets for that, and
-    /// ballots their stamps.
+    /// Whether a replica must first have applied the sender's placement. Mutations use tickets for that instead, and
+    /// ballots use stamps.
     var waitsForPlacement: Bool {
         switch self {
         case .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .paxosCommit: true
@@ -108,11 +108,11 @@ extension Verb {
     }
 }
 
-/// The kinds of streams between two nodes, so that what is large never delays what is urgent.
+/// The classes of internode connections, which keep large messages from delaying urgent ones.
 public enum Lane: UInt8, Sendable, CaseIterable {
     /// Gossip, votes, metadata.
     case control = 0
-    /// Mutations, reads, and what replicas say to them.
+    /// Mutations, reads and their responses.
     case data = 1
     /// Large bodies, hints, scans.
     case bulk = 2

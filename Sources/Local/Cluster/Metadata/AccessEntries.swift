@@ -1,25 +1,25 @@
 import DataModel
 import Primitives
 
-/// The entries of the cluster's metadata that say who may do what.
+/// The cluster metadata entries for roles and permissions.
 ///
-///     role/NAME       bits 1: superuser, may log in, has a password │ the password's hash if it has one │ roles that it is
-///                     a member of │ datacenters │ networks: each a count and texts │ the epoch in which it was made 8
-///     grant/RESOURCE  count, then each role: name │ its rights 2 (PermissionSet)
+///     role/NAME       bits 1: superuser, may log in, has a password │ the password hash, if any │ roles that it is
+///                     a member of │ datacenters │ networks: each a count and texts │ the epoch of its creation 8
+///     grant/RESOURCE  count, then each role: name │ its permissions 2 (PermissionSet)
 ///     identity/NAME   the role's name, UTF-8
-///     network/NAME    count, then each range of addresses as text
+///     network/NAME    count, then each address range as text
 enum AccessEntries {
     typealias Entry = (key: String, value: [UInt8])
 
     private static let kinds: [Substring] = ["role", "grant", "identity", "network"]
-    /// More of anything in one entry is damage.
+    /// A larger count in an entry means corruption.
     private static let maximumCount = 1_000_000
 
     static func all(of rules: AccessRules) -> [Entry] {
         changes(from: AccessRules(), to: rules).new
     }
 
-    /// The entries in which two values differ: as the one has them and as the other.
+    /// Returns the entries that differ between two values, in their old and their new form.
     static func changes(from before: AccessRules, to after: AccessRules) -> (old: [Entry], new: [Entry]) {
         if before == after { return ([], []) }
         return (differing(before, from: after), differing(after, from: before))
@@ -66,7 +66,7 @@ enum AccessEntries {
         return writer.array()
     }
 
-    /// Takes an entry into the rules, and one without a value out of them; false when it is none of these.
+    /// Applies an entry to the rules, or removes it if `value` is nil. Returns false if the key is not an access entry.
     static func take(
         _ key: String, _ value: [UInt8]?, into rules: inout AccessRules
     ) throws(DecodingError) -> Bool {
@@ -77,7 +77,7 @@ enum AccessEntries {
         return true
     }
 
-    /// - Parameter name: any text.
+    /// - Parameter name: arbitrary text.
     private static func apply(
         _ kind: Substring, _ name: String, _ value: [UInt8]?, to rules: inout AccessRules
     ) throws(DecodingError) {

@@ -1,11 +1,10 @@
 package import Environment
 import Synchronization
 
-/// By which value of the cluster's metadata this node acts: its coordinators place data by it, and its storage has the
-/// tables that it names.
+/// The metadata epoch that this node has applied: its coordinators route by it, and its storage has its tables.
 ///
-/// A node knows a value as soon as it has learned it, and acts by it a moment later; later still when storage cannot carry
-/// out what the value asks for. Asked and told on any loop.
+/// A node applies an epoch shortly after it learns it, or much later if storage cannot carry out the change. Safe to
+/// use from any loop.
 package final class AppliedEpoch: Sendable {
     private struct Waiting {
         let epoch: UInt64
@@ -14,7 +13,7 @@ package final class AppliedEpoch: Sendable {
 
     private struct State {
         var epoch: UInt64 = 0
-        /// Why the node is not further, in words for a person.
+        /// A human-readable reason why the node has not applied a later epoch.
         var obstacle: String?
         var waiting: [UInt64: Waiting] = [:]
         var waitCount: UInt64 = 0
@@ -24,20 +23,20 @@ package final class AppliedEpoch: Sendable {
 
     package init() {}
 
-    /// The node acts by this epoch or a later one.
+    /// The node has applied this epoch or a later one.
     package var epoch: UInt64 { state.withLock(\.epoch) }
 
-    /// Why the last attempt to apply an epoch failed; nil when it did not.
+    /// Why the last attempt to apply an epoch failed, or nil if it succeeded.
     package var failure: String? { state.withLock(\.obstacle) }
 
-    /// Why the node does not act by an epoch yet that it has learned; nil when it does.
+    /// Returns why the node has not yet applied an epoch that it has learned, or nil if it has.
     package func obstacle(to epoch: UInt64) -> String? {
         state.withLock { state in
             state.epoch >= epoch ? nil : state.obstacle ?? "the node is still starting"
         }
     }
 
-    /// The node acts by an epoch from now on.
+    /// Records that the node has applied an epoch.
     package func reached(_ epoch: UInt64) {
         let ready: [Waiting] = state.withLock { state in
             guard epoch > state.epoch else { return [] }
@@ -49,12 +48,12 @@ package final class AppliedEpoch: Sendable {
         for one in ready { one.continuation.resume(returning: true) }
     }
 
-    /// The node could not get any further.
+    /// Records why applying an epoch failed.
     package func failed(_ obstacle: String) {
         state.withLock { $0.obstacle = obstacle }
     }
 
-    /// Waits until the node acts by an epoch, at most for `limit`; false when time was up first. On `loop`.
+    /// Waits until the node has applied an epoch. Returns false if `limit` passes first. Must be called on `loop`.
     package func wait(for epoch: UInt64, within limit: Duration, on loop: any Loop) async -> Bool {
         let number: UInt64? = state.withLock { state in
             guard state.epoch < epoch else { return nil }
@@ -70,7 +69,7 @@ package final class AppliedEpoch: Sendable {
                 return false
             }
             if isReached { return continuation.resume(returning: true) }
-            // Not before: a timer that finds nobody wakes nobody.
+            // Schedule the timer only after registering, or it could fire without finding the waiter.
             timer = loop.schedule(after: limit) { [self] in end(number, false) }
         }
         timer?.cancel()

@@ -1,24 +1,24 @@
 import DataModel
 package import Primitives
 
-/// Changes of replication. The schema has the new replication at once; the former one places the keyspace until a ring
-/// change has streamed its data.
+/// Replication changes. The schema shows the new replication immediately, but the previous one determines placement
+/// until a ring change has streamed the keyspace's data.
 ///
 ///     ALTER KEYSPACE ─▶ queued ─▶ ring change ─▶ in effect, or queued again if the schema has changed meanwhile
 extension ClusterMetadata {
-    /// The replication that places each keyspace.
+    /// The replication that currently determines the placement of each keyspace.
     package var effectiveReplications: [String: [String: String]] {
         schema.keyspaces.mapValues { formerReplications[$0.name] ?? $0.replication }
     }
 
-    /// Whether a change of a keyspace's replication is queued or under way.
+    /// Whether a change of a keyspace's replication is queued or in progress.
     package func isChangingReplication(of keyspace: String) -> Bool { formerReplications[keyspace] != nil }
 
     package func replicationChange(of keyspace: String) -> RingChange? {
         changes.first { $0.target?.keyspace == keyspace }
     }
 
-    /// The replications that wait for their ring change to begin, ascending by keyspace.
+    /// The replication changes that wait for their ring change to start, sorted by keyspace.
     package var queuedReplications: [KeyspaceReplication] {
         formerReplications.keys.sorted().compactMap { name in
             guard replicationChange(of: name) == nil, let keyspace = schema.keyspaces[name] else { return nil }
@@ -26,7 +26,7 @@ extension ClusterMetadata {
         }
     }
 
-    /// Begins the ring change of a queued replication.
+    /// Starts the ring change for a queued replication change.
     package func beginning(replication change: RingChange) throws(RingChangeRefused) -> ClusterMetadata {
         guard let target = change.target, queuedReplications.contains(target) else { throw .superseded }
         if let other = changes.first(where: { $0.kind != .replication }) { throw .busy(with: other) }
@@ -39,7 +39,7 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Puts those queued replications into effect that need no streaming.
+    /// Puts the queued replication changes that need no streaming into effect.
     mutating func settleReplications() {
         for queued in queuedReplications where !needsStreaming(queued) {
             place(keyspace: queued.keyspace, by: queued.options)
@@ -61,12 +61,12 @@ extension ClusterMetadata {
 }
 
 extension RingChange {
-    /// A change that puts a replication into effect.
+    /// Creates a change that puts a new replication into effect.
     package init(id: UUID, to target: KeyspaceReplication, driver: NodeID) {
         self.init(id: id, kind: .replication, node: .none, tokens: [], driver: driver)
         self.target = target
     }
 
-    /// The change as a sentence names it.
+    /// A noun phrase that names the change in messages.
     package var words: String { "\(kind.words) \(target?.keyspace ?? node.description)" }
 }

@@ -1,33 +1,34 @@
 package import DataModel
 package import Primitives
 
-/// Why the ring is not changed.
+/// Why a ring change was rejected.
 package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Another change is under way where this one would be.
+    /// A conflicting change is in progress.
     case busy(RingChange.Kind, NodeID)
     /// The replication of a keyspace is being changed.
     case changingReplication(keyspace: String)
     /// The node holds the only replica of data of these keyspaces.
     case onlyReplica(keyspaces: [String])
-    /// The node keeps ranges of these keyspaces that their owners never got.
+    /// The node retains ranges of these keyspaces that were never streamed to their owners.
     case keepsUnstreamed(keyspaces: [String])
-    /// The successors of a dead node have acknowledged writes to these keyspaces in its place, and nobody else need have them.
+    /// The successors of a dead node have acknowledged writes to these keyspaces, and may be the only nodes that have
+    /// them.
     case successorsAreOnlyReplicas(keyspaces: [String])
     case unknownNode(NodeID)
-    /// The node is not one that this can be done with.
+    /// The node's state does not allow the operation.
     case wrongState(NodeID, MemberState)
-    /// Somebody has to own the ring.
+    /// At least one node must own the ring.
     case lastNode
-    /// Of a keyspace there would be fewer nodes than copies.
+    /// There would be fewer nodes than a keyspace's replication factor.
     case tooFewNodes(keyspace: String, factor: Int, nodeCount: Int)
     /// Another node has one of the tokens.
     case tokenTaken(Token)
     case noTokens
-    /// The change is not under way, or no longer.
+    /// The change is not, or no longer, in progress.
     case noSuchChange
-    /// It has taken another step meanwhile, or is being taken back.
+    /// The change has advanced to another step in the meantime, or is being aborted.
     case superseded
-    /// The ranges that still have to be handed over.
+    /// Some ranges have not been handed over yet.
     case unfinished(rangeCount: Int)
 
     package var description: String {
@@ -70,7 +71,7 @@ extension RingChangeRefused {
 }
 
 extension RingChange.Kind {
-    /// The change as a sentence says it, before the name of the node.
+    /// The noun phrase that precedes the node's name in messages.
     package var words: String {
         switch self {
         case .join: "the bootstrap of"
@@ -83,32 +84,32 @@ extension RingChange.Kind {
     }
 }
 
-/// The steps of changes of the ring: each makes the next value of the present one.
+/// The steps of ring changes. Each step derives the next metadata from the current one.
 extension ClusterMetadata {
-    /// How the keyspaces that all nodes share are replicated, each strategy once, in the order of the keyspaces' names.
+    /// The distinct replication strategies of the non-local keyspaces, ordered by keyspace name.
     package var strategies: [ReplicationStrategy] {
         var strategies: [ReplicationStrategy] = []
         for (strategy, _) in keyspacesByStrategy where !strategies.contains(strategy) { strategies.append(strategy) }
         return strategies
     }
 
-    /// Keyspaces of which nobody misses a row: no change of the ring waits for them.
+    /// Keyspaces whose data may be lost. Ring changes do not wait for them.
     package static let expendableKeyspaces: Set<String> = ["system_traces", "system_distributed"]
 
-    /// The keyspaces whose data a change moves, by the strategy that places them before it.
+    /// Returns the keyspaces whose data a change moves, grouped by their strategy before the change.
     package func keyspaces(movedBy change: RingChange) -> [(strategy: ReplicationStrategy, keyspaces: [String])] {
         guard let name = change.target?.keyspace else { return keyspacesByStrategy }
         return keyspacesByStrategy.filter { $0.keyspaces.contains(name) }.map { ($0.strategy, [name]) }
     }
 
-    /// The keyspaces that all nodes share, by how they are replicated.
+    /// The non-local keyspaces, grouped by replication strategy.
     package var keyspacesByStrategy: [(strategy: ReplicationStrategy, keyspaces: [String])] {
         let datacenters: [String] = Set(members.filter { $0.state != .left }.map(\.datacenter)).sorted {
             $0.utf8.lexicographicallyPrecedes($1.utf8)
         }
         var found: [(strategy: ReplicationStrategy, keyspaces: [String])] = []
         for keyspace in schema.sortedKeyspaces {
-            // A keyspace whose replication says nothing has its data nowhere.
+            // A keyspace with an invalid replication map has no replicas.
             let replication: [String: String] = formerReplications[keyspace.name] ?? keyspace.replication
             guard let strategy = try? ReplicationStrategy(replication, datacenters: datacenters),
                 strategy != .local
@@ -122,15 +123,14 @@ extension ClusterMetadata {
         return found
     }
 
-    /// Whether there are keyspaces that people have made.
     package var hasUserKeyspaces: Bool {
         schema.keyspaces.values.contains { !$0.isLocal && !ClusterMetadata.ownKeyspaces.contains($0.name) }
     }
 
-    /// Those that the cluster has by itself, where data of all nodes is. Other names that begin alike are anybody's.
+    /// The built-in replicated keyspaces. Other names with the same prefix are available to users.
     package static let ownKeyspaces: Set<String> = expendableKeyspaces.union(["system_auth"])
 
-    /// Another member of this name that has not left.
+    /// Returns another member with this name that has not left.
     package func namesake(of node: NodeID, called name: String) -> Member? {
         name.isEmpty ? nil : members.first { $0.name == name && $0.id != node && $0.state != .left }
     }
@@ -138,14 +138,14 @@ extension ClusterMetadata {
     /// The nodes that were declared lost, or are being replaced or removed.
     package var givenUpNodes: Set<NodeID> { lostNodes.union(changes.filter { !$0.isAborting }.compactMap(\.dead)) }
 
-    /// The change that a node is in the middle of.
+    /// Returns the change in progress that involves a node.
     package func change(of node: NodeID) -> RingChange? {
         changes.first { $0.node == node || $0.replaced == node }
     }
 
-    /// Begins a change.
+    /// Starts a change.
     ///
-    /// - Parameter member: the node whose tokens change, as it is to be among the members.
+    /// - Parameter member: the node whose tokens change, as it should appear among the members.
     package func beginning(
         _ change: RingChange, _ member: Member
     ) throws(RingChangeRefused) -> ClusterMetadata {
@@ -175,17 +175,17 @@ extension ClusterMetadata {
         return after
     }
 
-    /// The tokens whose replicas a change changes.
+    /// Returns the ranges whose replicas a change alters.
     package func affected(by change: RingChange) -> RangeSet {
         Topology(self, local: .none).affected(by: change.id, keyspaces(movedBy: change).map(\.strategy))
     }
 
-    /// The tokens that are still to be handed over by a change.
+    /// Returns the ranges that a change has not handed over yet.
     package func remaining(of change: RingChange) -> RangeSet {
         affected(by: change).subtracting(change.handedOver)
     }
 
-    /// Records that a node has deleted its stale rows of the ranges that it gains; nil when there is nothing to record.
+    /// Records that a node has deleted its stale rows in the ranges that it gains. Returns nil if nothing changes.
     package func clearing(_ node: NodeID, for id: UUID) -> ClusterMetadata? {
         guard var change = change(id), change.uncleared.contains(node) else { return nil }
         change.uncleared.removeAll { $0 == node }
@@ -194,7 +194,7 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Hands tokens over to those that hold them now; nil when they have been.
+    /// Hands ranges over to their new replicas, which now have the data. Returns nil if they are already handed over.
     package func handingOver(_ id: UUID, _ ranges: RangeSet) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         guard !change.isAborting else { throw .superseded }
@@ -206,10 +206,10 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Ends a change whose tokens have all been handed over.
+    /// Completes a change whose ranges have all been handed over.
     ///
     /// - Parameters:
-    ///   - step: the step after which all nodes have been waited for.
+    ///   - step: the epoch of the step that all nodes have been waited for.
     ///   - bypassed: the nodes that were down at some time while ranges were streamed.
     package func ending(
         _ id: UUID, after step: UInt64, bypassed: Set<NodeID> = []
@@ -233,7 +233,7 @@ extension ClusterMetadata {
         return after
     }
 
-    /// - Parameter before: the metadata in which the change is under way.
+    /// - Parameter before: the metadata in which the change is in progress.
     private mutating func retain(movedBy change: RingChange, in before: ClusterMetadata, bypassed: Set<NodeID>) {
         let topology = Topology(before, local: .none)
         for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
@@ -243,12 +243,12 @@ extension ClusterMetadata {
         }
     }
 
-    /// The value of `RingChange.absent` for a change that begins or is forced now.
+    /// Returns the value of `RingChange.absent` for a change that starts or is forced now.
     package func absentNodes(_ isAlive: (NodeID) -> Bool) -> [NodeID]? {
         formats < .absentNodes ? nil : members.filter { $0.state != .left && !isAlive($0.id) }.map(\.id).sorted()
     }
 
-    /// Has a change be driven by another node, or with less data; nil when it is.
+    /// Assigns a change to another driver, forces it, or makes it skip streaming. Returns nil if nothing changes.
     package func driving(
         _ id: UUID, by driver: NodeID, isForced: Bool = false, isWithoutData: Bool = false, absent: [NodeID]? = nil
     ) throws(RingChangeRefused) -> ClusterMetadata? {
@@ -264,9 +264,9 @@ extension ClusterMetadata {
         return after
     }
 
-    // MARK: Back
+    // MARK: Aborting
 
-    /// Has a change be taken back; nil when it is being.
+    /// Marks a change as aborting. Returns nil if nothing changes.
     package func aborting(_ id: UUID, by driver: NodeID? = nil) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         let before: RingChange = change
@@ -280,8 +280,8 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Gives back what was handed over by a change that is being taken back: those that had it have got every write
-    /// since, so there is nothing to bring them. A dead node has not, and fetches those ranges if it returns.
+    /// Returns the ranges that an aborting change has handed over to their previous replicas. Those have received every
+    /// write since, so no streaming is needed. A dead node has not, and fetches the ranges if it comes back.
     package func givingBack(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step else { throw .superseded }
@@ -294,7 +294,7 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Ends a change that has been taken back: a new node is gone for good, any other is as it was.
+    /// Removes an aborted change. A joining node leaves permanently, and any other node returns to normal.
     package func dropping(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard let change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step, change.handedOver.isEmpty else { throw .superseded }
@@ -310,9 +310,10 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Takes a node out at once, whatever it has and whoever needs it.
+    /// Removes a node immediately, without streaming its data (`nodetool assassinate`).
     ///
-    /// - Parameter noteHandover: is given the removal, the metadata in which it is under way, its ranges and the result.
+    /// - Parameter noteHandover: receives the removal, the metadata in which it is in progress, its ranges and the
+    ///   result.
     package func assassinating(
         _ node: NodeID,
         noteHandover: (RingChange, ClusterMetadata, RangeSet, inout ClusterMetadata) -> Void = { _, _, _, _ in }
@@ -336,7 +337,8 @@ extension ClusterMetadata {
         }
         after.setState(of: node, .left, tokens: [])
         if let removing {
-            // What a removal or decommission has handed over was streamed, and its new replicas have taken writes since.
+            // Ranges that a removal or decommission has handed over were streamed, and their new replicas have accepted
+            // writes since.
             let streamed: RangeSet =
                 changes.first { $0.node == node && ($0.kind == .remove || $0.kind == .leave) }?.handedOver ?? RangeSet()
             let unstreamed: RangeSet = RangeSet.wholeRing.subtracting(streamed)

@@ -1,35 +1,35 @@
 package import DataModel
 package import Primitives
 
-/// What all nodes agree on, at one epoch: who they are, where their data is, what the tables are.
+/// The cluster metadata at one epoch: the members, the data placement and the schema that all nodes agree on.
 ///
-/// An immutable value. Every change is a `MetadataEdit` that leads from one epoch to the next, and every node that
-/// applies the same edits has the same value.
+/// An immutable value. Every change is a `MetadataEdit` that leads from one epoch to the next, so all nodes that apply
+/// the same edits have the same value.
 package struct ClusterMetadata: Hashable, Sendable {
-    /// Counts the changes; the first value has epoch 1.
+    /// Counts the changes, starting at 1.
     package var epoch: UInt64
-    /// Tells clusters of one name apart; made up when the cluster was founded.
+    /// Distinguishes clusters with the same name. Generated when the cluster is founded.
     package var clusterID: UUID
     package var clusterName: String
-    /// Ascending by id, those that have left included.
+    /// Sorted by ID. Includes members that have left.
     package private(set) var members: [Member]
-    /// Who decides the next epoch; ascending.
+    /// The members that vote on the next epoch, sorted.
     package var voters: [NodeID]
-    /// The keyspaces that all nodes share. Those of each node alone are never in it.
+    /// The keyspaces that all nodes share. Local keyspaces are never included.
     package private(set) var schema: Schema
-    /// The changes of the ring that are under way, in the order in which they began.
+    /// The ring changes in progress, in the order in which they started.
     package private(set) var changes: [RingChange]
-    /// The epoch in which it last changed where data is: what requests are planned by.
+    /// The epoch of the last change to data placement. Requests carry it to show which placement routed them.
     package private(set) var placementEpoch: UInt64
-    /// What all nodes write; it only grows.
+    /// The format version that all nodes write. It never decreases.
     package var formats: Formats
-    /// Who may do what.
+    /// Roles and permissions.
     package var access = AccessRules()
-    /// The replication that still places a keyspace whose replication in the schema is not in effect yet, by keyspace.
+    /// By keyspace: the previous replication, which determines placement until the one in the schema takes effect.
     package private(set) var formerReplications: [String: [String: String]] = [:]
     /// Ranges that nodes no longer own and must not delete.
     package var retained = RetainedRanges()
-    /// Ranges that nodes own without having streamed them, until those nodes have taken note.
+    /// Ranges that nodes own without having streamed them, until those nodes have recorded that locally.
     package var missed = MissedRanges()
     /// Members that an operator has declared lost and that are still in the ring. They are not chosen as voters, and
     /// ring changes do not wait for them.
@@ -37,13 +37,13 @@ package struct ClusterMetadata: Hashable, Sendable {
     /// Backup jobs and schedules, by name. The `Backup` target defines their contents.
     package var backupRecords: [String: [UInt8]] = [:]
 
-    /// So many changes of the ring may be under way at once, where they do not touch each other.
+    /// The maximum number of concurrent ring changes. They must not overlap.
     package static let maximumChangeCount = 4
 
-    /// The most members that are read. Far beyond any cluster, it keeps a damaged count from reserving memory.
+    /// A decoding limit far beyond any real cluster, so that a corrupt count cannot cause a huge allocation.
     package static let maximumMemberCount = 100_000
 
-    /// A cluster that starts with one node.
+    /// Creates the metadata of a new single-node cluster.
     package init(
         founder: Member, clusterID: UUID, clusterName: String, schema: Schema = Schema(), formats: Formats = .first
     ) {
@@ -81,7 +81,7 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
 
-    /// Adds a member or replaces the one of its id.
+    /// Adds a member, or replaces the one with the same ID.
     package mutating func set(_ member: Member) {
         if let index = members.firstIndex(where: { $0.id == member.id }) {
             if !members[index].isPlacedAs(member) { placementEpoch = epoch &+ 1 }
@@ -95,7 +95,7 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     package func change(_ id: UUID) -> RingChange? { changes.first { $0.id == id } }
 
-    /// Adds a change of the ring or replaces the one of its id.
+    /// Adds a ring change, or replaces the one with the same ID.
     package mutating func set(_ change: RingChange) {
         placementEpoch = epoch &+ 1
         if let index = changes.firstIndex(where: { $0.id == change.id }) {
@@ -111,8 +111,7 @@ package struct ClusterMetadata: Hashable, Sendable {
         changes.removeAll { $0.id == id }
     }
 
-    /// Replaces the schema by the keyspaces of `schema` that all nodes share, and gives it another version if that
-    /// changes anything.
+    /// Replaces the schema with the non-local keyspaces of `schema`. Assigns a new schema version if anything changes.
     package mutating func set(_ schema: Schema) {
         let shared: [String: KeyspaceDefinition] = ClusterMetadata.shared(schema)
         guard shared != self.schema.keyspaces else { return }
@@ -131,8 +130,8 @@ package struct ClusterMetadata: Hashable, Sendable {
         self.schema.version = SchemaCodec.contentVersion(of: self.schema)
     }
 
-    /// Whether a table is created with an id that another one may have had. Requests name a table by its id, so this counts
-    /// as a change of placement: a replica that still has the former table catches up before it answers.
+    /// Whether a table is created with an ID that an earlier table may have had. Requests identify tables by ID, so
+    /// this counts as a placement change: a replica that still has the earlier table catches up before it responds.
     private func recreatesTable(_ keyspaces: [String: KeyspaceDefinition]) -> Bool {
         keyspaces.values.contains { keyspace in
             keyspace.tables.values.contains {
@@ -148,13 +147,13 @@ package struct ClusterMetadata: Hashable, Sendable {
         if let change = replicationChange(of: name) { removeChange(change.id) }
     }
 
-    /// Places a keyspace by a replication from now on.
+    /// Makes `replication` the effective replication of a keyspace.
     mutating func place(keyspace name: String, by replication: [String: String]) {
         if effectiveReplications[name] != replication { placementEpoch = epoch &+ 1 }
         formerReplications[name] = replication == schema.keyspaces[name]?.replication ? nil : replication
     }
 
-    /// Makes replicas apply this change before they answer requests from coordinators that have applied it.
+    /// Makes replicas apply this change before they serve requests from coordinators that have applied it.
     package mutating func fenceReplicas() { placementEpoch = epoch &+ 1 }
 
     /// Moves to an epoch far ahead, past anything that lost voters may have decided on their own.
@@ -167,12 +166,12 @@ package struct ClusterMetadata: Hashable, Sendable {
         schema.keyspaces.filter { !$0.value.isLocal }
     }
 
-    /// How many voters a decision needs.
+    /// The number of voters that a decision needs.
     package var majority: Int { voters.count / 2 + 1 }
 
-    /// The value that an edit leads to.
+    /// Returns the metadata that results from an edit.
     ///
-    /// - Throws: when the edit is not for this epoch, or leads to what is no metadata.
+    /// - Throws: if the edit is not for the next epoch, or the result is invalid.
     package func applying(_ edit: MetadataEdit) throws(DecodingError) -> ClusterMetadata {
         guard edit.epoch == epoch &+ 1 else { throw .invalid(offset: 0, what: "an edit of another epoch") }
         if let changed = try changingTables(edit) { return changed }
@@ -183,9 +182,10 @@ package struct ClusterMetadata: Hashable, Sendable {
 }
 
 extension ClusterMetadata {
-    /// The value that an edit leads to which changes tables, or who may do what, and nothing else; nil for another one.
+    /// Applies an edit that changes only tables, access rules or backup records. Returns nil for any other edit.
     ///
-    /// Most edits are such, and cost the same however many tables there are; for the others all is put together anew.
+    /// Most edits take this path, whose cost is independent of the number of tables. Other edits rebuild the whole
+    /// value.
     private func changingTables(_ edit: MetadataEdit) throws(DecodingError) -> ClusterMetadata? {
         var changed: ClusterMetadata = self
         for change in edit.changes {
@@ -213,7 +213,7 @@ extension ClusterMetadata {
 }
 
 extension Member {
-    /// Whether data is in the same places with the one as with the other.
+    /// Whether both members result in the same data placement.
     fileprivate func isPlacedAs(_ other: Member) -> Bool {
         tokens == other.tokens && state == other.state && datacenter == other.datacenter && rack == other.rack
     }

@@ -1,25 +1,24 @@
 package import Environment
 internal import Primitives
 
-/// A small file that is replaced as a whole and is on the disk when `store` returns.
+/// A small file that is replaced atomically and is durable when `store` returns.
 ///
 ///     magic 4 │ payload length 4 │ payload │ CRC-32C of everything before it 4
 ///
-/// The new contents are written beside the old ones, made durable, and take their name in one step: whenever the
-/// machine stops, the name leads to the old contents or to the new ones. The contents before keep a name of their
-/// own, for people who have to repair a node by hand; nothing here reads them.
+/// The new contents are written to a temporary file, synced and renamed, so a crash leaves either the old or the new
+/// contents. The previous contents are kept under another name for manual recovery, and are never read here.
 ///
-/// A node cannot do without it, so there is a copy, which takes its place when it is damaged. The copy is written
-/// first: it has what the file had, or was about to have, and never forgets what was promised.
+/// A node cannot run without these records, so each has a copy that replaces it if it is corrupt. The copy is written
+/// first. It is therefore at least as new as the record, and never loses a Paxos promise.
 package struct DurableRecord: Sendable {
-    /// The largest payload. Far beyond any schema, it keeps a damaged length from reserving memory.
+    /// A payload limit far beyond any schema, so that a corrupt length cannot cause a huge allocation.
     static let maximumByteCount = 256 << 20
     private static let frameByteCount = 12
 
     let disk: any Disk
     let directory: String
     let name: String
-    /// Tells the kinds of files apart.
+    /// Identifies the kind of file.
     let magic: UInt32
 
     package init(disk: any Disk, directory: String, name: String, magic: UInt32) {
@@ -34,7 +33,7 @@ package struct DurableRecord: Sendable {
     private var previousPath: String { path + ".previous" }
     private var copyPath: String { path + ".copy" }
 
-    /// The payload; nil when there has never been one.
+    /// Returns the payload, or nil if none was ever stored.
     package func load() async throws(MetadataError) -> [UInt8]? {
         let damage: MetadataError
         do throws(MetadataError) {
@@ -52,8 +51,8 @@ package struct DurableRecord: Sendable {
         return payload
     }
 
-    /// Has copies take the places of all damaged records of a folder, before their owners read them, and says what was wrong.
-    /// What cannot be mended is left to its owner, who knows what it means.
+    /// Restores all corrupt records of a directory from their copies before their owners read them, and returns the
+    /// errors that it fixed. A record that cannot be restored is left for its owner to report.
     package static func mend(in directory: String, disk: any Disk) async -> [MetadataError] {
         var mended: [MetadataError] = []
         for copy in (try? await disk.list(directory)) ?? [] where copy.hasSuffix(".copy") {
@@ -88,19 +87,19 @@ package struct DurableRecord: Sendable {
         return try payload(of: bytes)
     }
 
-    /// Writes the copy anew when it is missing, damaged, or of a change that the process did not live to make.
+    /// Rewrites the copy if it is missing, is corrupt, or holds a change that a crash interrupted.
     private func keepCopy(of payload: [UInt8]) async {
         do throws(MetadataError) {
             if try await load(copyPath) == payload { return }
         } catch {
-            // It is no copy any more.
+            // The copy is unreadable, so rewrite it.
         }
         do throws(DiskError) { try await put(stored(payload), at: copyPath) } catch {
-            // The next change makes it, when there is room.
+            // The next `store` writes the copy, once there is disk space.
         }
     }
 
-    /// Replaces the contents; they are durable when this returns.
+    /// Replaces the contents. They are durable on return.
     package func store(_ payload: [UInt8]) async throws(MetadataError) {
         require(payload.count <= DurableRecord.maximumByteCount, "a record has a bounded size")
         let bytes: [UInt8] = stored(payload)
@@ -113,7 +112,7 @@ package struct DurableRecord: Sendable {
         }
     }
 
-    /// Removes the record, durably once the folder is synced.
+    /// Removes the record. The removal is durable once the directory is synced.
     package func remove() async throws(DiskError) {
         try await removeIfPresent(copyPath)
         try await removeIfPresent(path)
@@ -131,7 +130,7 @@ package struct DurableRecord: Sendable {
 
     private func put(_ bytes: [UInt8], at path: String, keeping previousPath: String? = nil) async throws(DiskError) {
         try await removeIfPresent(temporaryPath)
-        // The cluster's metadata have the hashes of passwords.
+        // The cluster metadata contains password hashes.
         let file = try await disk.open(temporaryPath, .createSecret)
         do throws(DiskError) {
             try await file.write(bytes, at: 0)
@@ -149,7 +148,7 @@ package struct DurableRecord: Sendable {
         try await disk.syncDirectory(directory)
     }
 
-    /// Makes the folder, durable itself: otherwise it could vanish in a loss of power with everything in it.
+    /// Creates the directory and syncs its ancestors. Otherwise a power failure could lose it with all its contents.
     private func makeDirectory() async throws(DiskError) {
         try await disk.createDirectory(directory)
         var folders: [String] = []
@@ -161,7 +160,7 @@ package struct DurableRecord: Sendable {
         if !directory.hasPrefix("/") { folders.append(".") }
         for folder in folders {
             do throws(DiskError) { try await disk.syncDirectory(folder) } catch {
-                // The folders far above may be closed to this process; then it has not made them.
+                // The process may lack access to distant ancestors. In that case it did not create them.
                 return
             }
         }

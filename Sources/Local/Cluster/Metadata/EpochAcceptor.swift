@@ -1,27 +1,27 @@
-/// One voter's part in deciding the next epoch: what it has promised and accepted.
+/// A voter's Paxos acceptor state for the next epoch: what it has promised and accepted.
 ///
-/// A pure value. `MetadataLog` makes every new state durable before it lets the answer out. There is one instance of
-/// Paxos for each epoch, and a voter takes part in one at a time, the one after the epoch that it knows:
+/// A pure value. `MetadataLog` persists each new state before it sends the response. Each epoch has its own Paxos
+/// instance, and a voter takes part only in the one after its latest known epoch:
 ///
-///     ballot seen before or larger ──▶ promised ──▶ accepted ──▶ (the epoch is decided elsewhere) ──▶ next instance
+///     equal or higher ballot ──▶ promised ──▶ accepted ──▶ (the epoch is decided elsewhere) ──▶ next instance
 package struct EpochAcceptor: Hashable, Sendable {
     /// The epoch that is being decided.
     package private(set) var epoch: UInt64
-    /// The largest ballot that was answered; smaller ones are refused.
+    /// The highest promised ballot. Lower ones are rejected.
     package private(set) var promised: MetadataBallot
     package private(set) var accepted: AcceptedEdit?
 
     package enum Answer: Hashable, Sendable {
-        /// Nothing smaller will be accepted; here is what has been.
+        /// The voter promises to reject lower ballots, and reports the edit that it has accepted, if any.
         case promised(AcceptedEdit?)
         case accepted
-        /// A larger ballot has been promised.
+        /// A higher ballot has been promised.
         case refused(MetadataBallot)
-        /// The epoch has been decided; this is how far the voter knows.
+        /// The epoch is already decided. The value is the voter's latest epoch.
         case decided(epoch: UInt64)
-        /// The voter does not know the epochs before, so it cannot know whether it has a vote.
+        /// The voter lacks earlier epochs, so it cannot know whether it is a voter for this one.
         case behind(epoch: UInt64)
-        /// The voter is none, of this epoch.
+        /// The node is not a voter for this epoch.
         case notVoter
     }
 
@@ -31,8 +31,8 @@ package struct EpochAcceptor: Hashable, Sendable {
         self.accepted = accepted
     }
 
-    /// Goes on to the instance after a decided epoch. A voter whose record is of a later instance than its log keeps
-    /// it: it has lost decisions that it knew, and must not vote on them again.
+    /// Advances to the instance after a decided epoch. If the acceptor state is ahead of the log, it is kept: the voter
+    /// has lost decisions that it once knew, and must not vote on them again.
     package mutating func decided(_ decided: UInt64) {
         if epoch <= decided { self = EpochAcceptor(epoch: decided &+ 1) }
     }

@@ -1,8 +1,8 @@
-/// One attempt to have an edit decided, or to prove that none has been: counts the voters' answers and says what to do
-/// next.
+/// One Paxos attempt to decide an edit, or to prove that none has been decided. It counts the voters' responses and
+/// returns the next actions.
 ///
-/// A pure value; every order of answers can be tried by calling `received`. What comes out may be another node's edit:
-/// one that a voter had accepted before must be completed first.
+/// A pure value, so any order of responses can be tested by calling `received`. The chosen edit may be another node's,
+/// because an edit that a voter has already accepted must be completed first.
 ///
 ///     start ──▶ prepare to all voters ──majority promised──▶ accept to all voters ──majority accepted──▶ chosen
 ///                      ├── nothing to propose, nothing accepted ──▶ undecided            │
@@ -21,21 +21,21 @@ package struct EpochProposal: Sendable {
     }
 
     package enum Outcome: Hashable, Sendable {
-        /// A majority accepted this edit: it is decided for ever.
+        /// A majority accepted this edit, so it is decided permanently.
         case chosen(MetadataEdit)
-        /// Nothing was to be proposed, and nothing had been decided for the epoch when the attempt began.
+        /// There was nothing to propose, and the epoch was undecided when the attempt started.
         case undecided
-        /// Others are at it with a larger ballot than this.
+        /// Another proposer has a higher ballot.
         case overruled(by: MetadataBallot)
         /// A voter knows later epochs than this node.
         case behind(NodeID)
-        /// Too few voters answered.
+        /// Too few voters responded.
         case noMajority(reachable: Int, needed: Int)
     }
 
     package enum Reply: Hashable, Sendable {
         case answer(EpochAcceptor.Answer)
-        /// No answer came.
+        /// No response arrived.
         case silence
     }
 
@@ -47,7 +47,7 @@ package struct EpochProposal: Sendable {
     package private(set) var hasAskedToAccept = false
     /// Nil when there is nothing to propose.
     private var edit: MetadataEdit?
-    /// The ballot of the edit that must be completed instead of the own one.
+    /// The ballot of the accepted edit that must be completed instead of this node's.
     private var inherited: MetadataBallot = .none
     private var agreed: Set<NodeID> = []
     private var failed: Set<NodeID> = []
@@ -58,7 +58,7 @@ package struct EpochProposal: Sendable {
         self.init(edit, epoch: edit.epoch, ballot: ballot, voters: voters)
     }
 
-    /// - Parameter edit: nil to learn whether anything has been decided for the epoch; what may have been is completed.
+    /// - Parameter edit: nil to find out whether the epoch is decided. An edit that may be decided is completed.
     package init(_ edit: MetadataEdit?, epoch: UInt64, ballot: MetadataBallot, voters: [NodeID]) {
         self.epoch = epoch
         self.edit = edit
@@ -70,7 +70,7 @@ package struct EpochProposal: Sendable {
 
     package func start() -> [Action] { [.prepare(ballot, to: voters)] }
 
-    /// Takes a voter's reply to what was asked of it in `asked`; replies to an earlier phase say nothing any more.
+    /// Processes a voter's reply to the request of phase `asked`. Replies to an earlier phase do not count as votes.
     package mutating func received(_ reply: Reply, from voter: NodeID, asked: Phase) -> [Action] {
         guard phase != .ended, voters.contains(voter) else { return [] }
         if case .answer(let answer) = reply {

@@ -2,9 +2,9 @@ import DataModel
 import Environment
 package import Primitives
 
-/// The binary form of a member.
+/// The binary encoding of a member.
 ///
-///     id 16 │ internode address │ native address │ data centre │ rack │ state 1 │ release │ tokens: count, 8 each
+///     id 16 │ internode address │ native address │ datacenter │ rack │ state 1 │ release │ tokens: count, 8 each
 ///     address: length 1 (4 or 16) │ host │ port 2
 package enum MemberCodec {
     private static let maximumTextByteCount = 1_024

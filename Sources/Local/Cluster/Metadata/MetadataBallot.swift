@@ -1,11 +1,11 @@
 import Primitives
 
-/// The number of an attempt to decide an epoch. Attempts with larger numbers overrule those with smaller ones.
+/// The Paxos ballot of an attempt to decide an epoch. Higher ballots preempt lower ones.
 package struct MetadataBallot: Hashable, Comparable, Sendable {
     package let round: UInt64
     package let node: NodeID
-    /// Random. A node that was restarted does not remember which rounds it used, and one number for two attempts would
-    /// let a late message of the first pass for one of the second.
+    /// Random. A restarted node does not remember which rounds it used. If two attempts shared a ballot, a late message
+    /// of the first could be mistaken for one of the second.
     package let nonce: UInt64
 
     package init(round: UInt64, node: NodeID, nonce: UInt64) {
@@ -14,7 +14,7 @@ package struct MetadataBallot: Hashable, Comparable, Sendable {
         self.nonce = nonce
     }
 
-    /// Before all attempts.
+    /// Lower than any real ballot.
     package static let none = MetadataBallot(round: 0, node: .none, nonce: 0)
 
     package static func < (left: MetadataBallot, right: MetadataBallot) -> Bool {
@@ -29,14 +29,14 @@ package struct MetadataBallot: Hashable, Comparable, Sendable {
 
     static func read(_ reader: inout ByteReader) throws(DecodingError) -> MetadataBallot {
         let round: UInt64 = try reader.readUInt64()
-        // Rounds count attempts; one that leaves no room above it could only be there to end all voting.
+        // Rounds count attempts. A round too high to outbid would block all further voting.
         guard round < 1 << 62 else { throw .invalid(offset: reader.offset, what: "a ballot beyond all attempts") }
         let node = NodeID(try reader.readUUID())
         return MetadataBallot(round: round, node: node, nonce: try reader.readUInt64())
     }
 }
 
-/// An edit that a voter has accepted, and in which attempt.
+/// An edit that a voter has accepted, with its ballot.
 package struct AcceptedEdit: Hashable, Sendable {
     package let ballot: MetadataBallot
     package let edit: MetadataEdit

@@ -1,9 +1,9 @@
 package import DataModel
 package import Primitives
 
-/// One entry of the metadata log: what leads from the value of one epoch to the next.
+/// One entry of the metadata log: the difference between one epoch and the next.
 ///
-/// Made by comparing two values, so that applying it needs no rules: puts and deletes of keys.
+/// It is computed by comparing two values and consists only of puts and deletes of keys, so applying it needs no rules.
 package struct MetadataEdit: Hashable, Sendable {
     package struct Change: Hashable, Sendable {
         package let key: String
@@ -16,14 +16,14 @@ package struct MetadataEdit: Hashable, Sendable {
         }
     }
 
-    /// The epoch that it leads to.
+    /// The resulting epoch.
     package let epoch: UInt64
-    /// Tells proposals of the same content apart, so that whoever proposed one knows whether it was his.
+    /// Distinguishes proposals with equal content, so that a proposer can tell whether its own edit was chosen.
     package let id: UUID
-    /// Ascending by key, each once.
+    /// Sorted by key, without duplicates.
     package let changes: [Change]
 
-    /// The most bytes of an encoded edit.
+    /// The maximum size of an encoded edit.
     package static let maximumByteCount = 48 << 20
 
     package init(from before: ClusterMetadata, to after: ClusterMetadata, id: UUID) {
@@ -40,11 +40,11 @@ package struct MetadataEdit: Hashable, Sendable {
 
     package var isEmpty: Bool { changes.isEmpty }
 
-    /// About how much memory it takes.
+    /// The approximate memory footprint.
     var byteCount: Int { changes.reduce(64) { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 32 } }
 }
 
-/// The binary forms of edits and of whole values.
+/// The binary encodings of edits and snapshots.
 ///
 ///     edit      version 1 │ epoch 8 │ id 16 │ changes: count, then each │ CRC-32C 4
 ///     change    key: length, UTF-8 │ 0: removed, or 1 and the value: length, bytes
@@ -166,7 +166,7 @@ package enum MetadataCodec {
         return writer.array()
     }
 
-    /// The bytes before the checksum.
+    /// Verifies the trailing checksum and returns the bytes before it.
     private static func opened(_ bytes: [UInt8], limit: Int) throws(DecodingError) -> [UInt8] {
         guard bytes.count >= 4 else { throw .truncated(offset: 0, missing: 4 - bytes.count) }
         guard bytes.count <= limit else { throw .invalid(offset: 0, what: "more metadata than is read") }

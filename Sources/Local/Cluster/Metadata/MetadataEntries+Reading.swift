@@ -2,9 +2,9 @@ import DataModel
 import Primitives
 
 extension MetadataEntries {
-    /// The metadata that the entries are.
+    /// Decodes the entries into cluster metadata.
     ///
-    /// - Throws: `.newer` when they make no sense because a later release has written them.
+    /// - Throws: `.newer` if they cannot be decoded because a later release wrote them.
     func metadata(epoch: UInt64) throws(DecodingError) -> ClusterMetadata {
         let formats: Formats = try self.formats()
         do throws(DecodingError) {
@@ -75,7 +75,7 @@ extension MetadataEntries {
         return metadata
     }
 
-    /// Reads entries that are nothing but keyspaces and access rules.
+    /// Decodes entries that hold only keyspaces and access rules.
     func definitions() throws(DecodingError) -> ([String: KeyspaceDefinition], AccessRules) {
         var parts: SchemaParts = SchemaParts()
         var access: AccessRules = AccessRules()
@@ -121,7 +121,7 @@ extension MetadataEntries {
         key.split(separator: "/", maxSplits: 2, omittingEmptySubsequences: false)
     }
 
-    /// The table that an entry is.
+    /// Decodes a table entry.
     static func table(
         _ value: [UInt8], _ name: String, in keyspace: String, types: [String: UserDefinedType]
     ) throws(DecodingError) -> TableDefinition {
@@ -177,14 +177,14 @@ extension MetadataEntries {
     }
 }
 
-/// The parts of a schema while it is put together again.
+/// Collects the entries of a schema during decoding.
 private struct SchemaParts {
     var keyspaces: [String: KeyspaceDefinition] = [:]
     var types: [(keyspace: String, name: String, value: [UInt8])] = []
     var functions: [(keyspace: String, id: String, value: [UInt8])] = []
     var tables: [(keyspace: String, name: String, value: [UInt8])] = []
 
-    /// Reads an entry; returns false when it is of another kind.
+    /// Adds an entry. Returns false if it is not a schema entry.
     mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
         switch (path[0], path.count) {
         case ("keyspace", 2): try addKeyspace(String(path[1]), value)
@@ -203,7 +203,7 @@ private struct SchemaParts {
         keyspaces[name] = keyspace
     }
 
-    /// Types before the types that hold them, then functions and tables.
+    /// Decodes the types in dependency order, then the functions and tables.
     func assembled() throws(DecodingError) -> [String: KeyspaceDefinition] {
         var assembled: [String: KeyspaceDefinition] = keyspaces
         var ordered: [(nesting: UInt16, index: Int)] = []
@@ -242,7 +242,7 @@ private struct SchemaParts {
 }
 
 extension KeyspaceDefinition {
-    /// For each type, how deep other types of the keyspace are nested in it: 0 when there are none.
+    /// For each type, the nesting depth of other user-defined types in it, or 0 if it contains none.
     var typeNesting: [String: Int] {
         var nesting: [String: Int] = [:]
         for type in typesInDependencyOrder {

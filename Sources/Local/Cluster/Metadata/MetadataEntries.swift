@@ -1,34 +1,33 @@
 import DataModel
 import Primitives
 
-/// Cluster metadata as an ordered map from keys to bytes, which is what edits change and what snapshots hold.
+/// Cluster metadata as an ordered map from keys to bytes. Edits change this map, and snapshots store it.
 ///
 ///     cluster                 id 16 │ name
 ///     voters                  count, ids of 16
 ///     schema                  epoch 8 │ version 16
 ///     placement               epoch 8; missing when it is 0
-///     formats                 what all nodes write 2; missing when it is 1
-///     member/ID               MetadataEntries.encode(Member)
+///     formats                 the format version that all nodes write 2; missing when it is 1
+///     member/ID               MemberCodec
 ///     name/ID                 UTF-8; missing when the member has none
 ///     change/ID               RingChangeCodec
 ///     keyspace/KEYSPACE       the definition alone (SchemaCodec)
 ///     type/KEYSPACE/NAME      nesting 2 │ the type (SchemaCodec)
 ///     table/KEYSPACE/NAME     the table (SchemaCodec)
 ///     function/KEYSPACE/ID    a function or aggregate (SchemaCodec); the ID is a digest of its signature
-///     role/… and others       who may do what (AccessEntries)
-///     retained/… and others   where data is, beyond tokens and schema (OwnershipEntries)
+///     role/… and others       roles and permissions (AccessEntries)
+///     retained/… and others   data ownership beyond tokens and schema (OwnershipEntries)
 ///     backup/NAME             a backup job or schedule
 ///
-/// Whether a map is metadata shows when it is read: every part must be there, must be what its key says, and must fit
-/// the others.
+/// A map is validated when it is decoded: every part must be present, match its key, and be consistent with the others.
 struct MetadataEntries: Hashable, Sendable {
-    /// Ascending by key, bytewise; each key once.
+    /// Sorted bytewise by key, without duplicates.
     private(set) var entries: [(key: String, value: [UInt8])] = []
 
-    /// Read before all others: what a later release has written may have keys that are not known here.
+    /// Read before all other keys, because a later release may have written keys that are unknown here.
     static let formatsKey = "formats"
 
-    /// Limits for what comes from outside.
+    /// Limits for untrusted input.
     static let maximumEntryCount = 1_000_000
     static let maximumKeyByteCount = 1_024
     static let maximumValueByteCount = 16 << 20
@@ -66,9 +65,9 @@ struct MetadataEntries: Hashable, Sendable {
         self.entries = entries.sorted { MetadataEntries.precedes($0.key, $1.key) }
     }
 
-    /// What must change to make `after` of `before`.
+    /// Returns the changes that turn `before` into `after`.
     ///
-    /// Only what differs is encoded: most changes are of one table among thousands.
+    /// Only the parts that differ are encoded, because most changes affect one table among thousands.
     static func changes(from before: ClusterMetadata, to after: ClusterMetadata) -> [MetadataEdit.Change] {
         var old: [(key: String, value: [UInt8])] = ofCluster(before)
         var new: [(key: String, value: [UInt8])] = ofCluster(after)
@@ -81,7 +80,7 @@ struct MetadataEntries: Hashable, Sendable {
         return MetadataEntries(unsorted: old).changes(to: MetadataEntries(unsorted: new))
     }
 
-    /// The entries of a keyspace, without tables that are the same in the other one.
+    /// Returns the entries of a keyspace, omitting the types, functions and tables that are the same in `other`.
     private static func differing(
         _ keyspace: KeyspaceDefinition, from other: KeyspaceDefinition?
     ) -> [(key: String, value: [UInt8])] {
@@ -127,7 +126,7 @@ struct MetadataEntries: Hashable, Sendable {
         }
     }
 
-    /// What is not the schema, but for its version.
+    /// Returns the entries other than schema definitions and access rules.
     private static func ofCluster(_ metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
         var writer = ByteWriter()
         writer.write(metadata.clusterID.bytes)
@@ -160,7 +159,7 @@ struct MetadataEntries: Hashable, Sendable {
         return entries + OwnershipEntries.all(of: metadata)
     }
 
-    /// Stores or removes a backup record; false if the key is of another kind.
+    /// Stores or removes a backup record. Returns false if the key is of another kind.
     static func takeBackupRecord(_ key: String, _ value: [UInt8]?, into records: inout [String: [UInt8]]) -> Bool {
         guard case ("backup", let name?) = key[...].cutAtSlash() else { return false }
         records[String(name)] = value
@@ -171,9 +170,9 @@ struct MetadataEntries: Hashable, Sendable {
         left.utf8.lexicographicallyPrecedes(right.utf8)
     }
 
-    /// Adds an entry after all others.
+    /// Appends an entry.
     ///
-    /// - Throws: when its key is not larger than the last one.
+    /// - Throws: if its key does not sort after the last one.
     mutating func append(_ key: String, _ value: [UInt8]) throws(DecodingError) {
         if let last = entries.last, !MetadataEntries.precedes(last.key, key) {
             throw .invalid(offset: 0, what: "keys of metadata out of order")
@@ -197,7 +196,7 @@ struct MetadataEntries: Hashable, Sendable {
         entries = merged
     }
 
-    /// What must change to make `other` of this.
+    /// Returns the changes that turn these entries into `other`.
     func changes(to other: MetadataEntries) -> [MetadataEdit.Change] {
         var changes: [MetadataEdit.Change] = []
         var left = 0
@@ -222,7 +221,7 @@ struct MetadataEntries: Hashable, Sendable {
 }
 
 extension ByteWriter {
-    /// A length and the UTF-8 of a string.
+    /// Writes the length and the UTF-8 bytes of a string.
     mutating func writeText(_ text: String) {
         writeLength(text.utf8.count)
         writeUTF8(text)
@@ -230,7 +229,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// What `writeText` wrote, of at most `limit` bytes.
+    /// Reads a string that `writeText` wrote, of at most `limit` bytes.
     mutating func readText(limit: Int) throws(DecodingError) -> String {
         let start: Int = offset
         let byteCount: Int = try readLength()
@@ -247,7 +246,7 @@ extension ByteReader {
         return UUID(high: high, low: try readUInt64())
     }
 
-    /// A number of things, each of at least `byteCount` bytes.
+    /// Reads an element count, and checks that the input can hold that many elements of at least `byteCount` bytes.
     mutating func readCount(ofAtLeast byteCount: Int, limit: Int) throws(DecodingError) -> Int {
         let start: Int = offset
         let count: Int = try readLength()

@@ -1,11 +1,12 @@
 package import Environment
 
-/// Why what a node knows about itself and about the schema could not be read or kept.
+/// Why a node's identity or metadata could not be loaded or stored.
 package enum MetadataError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// The file is there and is not what was written. It is never taken for a missing one: a node that forgot its
-    /// tables or its identity would be taken for another.
+    /// The file exists but is corrupt. It is never treated as missing, because a node that lost its tables or its
+    /// identity would look like a different node.
     case damaged(path: String, reason: String)
-    /// A later release has written the file, or the cluster has gone on to formats that this release does not know.
+    /// A later release wrote the file, or the cluster has switched to a format version that this release does not
+    /// support.
     case newer(path: String, reason: String)
     case disk(DiskError)
     case clusterNameChanged(saved: String, configured: String)

@@ -1,30 +1,30 @@
 package import Environment
 package import Primitives
 
-/// Why the cluster's metadata could not be changed, or a node found no cluster.
+/// Why the cluster metadata could not be changed, or a node could not find its cluster.
 package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Too few of the nodes that decide answered in time. When `isUncertain`, the change may still come into force.
+    /// Too few voters responded in time. If `isUncertain`, the change may still take effect.
     case noMajority(reachable: Int, needed: Int, isUncertain: Bool)
-    /// Others changed the metadata all the time. When `isUncertain`, the change may still come into force.
+    /// Every attempt conflicted with a concurrent change. If `isUncertain`, the change may still take effect.
     case contended(isUncertain: Bool)
     /// The node has not found its cluster yet.
     case notStarted
     case stopped
-    /// No seed answered with a cluster before the deadline.
+    /// No seed reported a cluster before the deadline.
     case noCluster(seeds: [String])
-    /// The node has data, and the file that says of which cluster is gone.
+    /// The node has data, but the file that identifies its cluster is missing.
     case lostCluster(path: String)
-    /// A new node's seeds are of another cluster than it is to join.
+    /// The seeds rejected this node because of its cluster name or its format version.
     case refusedBySeeds(reason: String)
     /// The node belongs to one cluster and its seeds to another.
     case seedsOfAnotherCluster(own: String, ownID: UUID, seed: SocketAddress, reason: String)
     case anotherCluster(name: String, configured: String)
     case addressTaken(SocketAddress, by: NodeID)
-    /// The node has left the cluster for good.
+    /// The node has left the cluster permanently.
     case left
-    /// The change is larger than any that is sent.
+    /// The change exceeds the size limit.
     case tooLarge(byteCount: Int)
-    /// This node could not keep the change. When `isDecided`, it comes into force all the same.
+    /// This node could not persist the change. If `isDecided`, it takes effect anyway.
     case notKept(reason: String, isDecided: Bool)
 
     package var description: String {

@@ -1,14 +1,14 @@
 import Environment
 import Primitives
 
-/// A proposal whose voters are being asked.
+/// A proposal that is waiting for votes.
 struct ProposalInFlight {
     let number: UInt64
     var proposal: EpochProposal
     var continuation: UnsafeContinuation<EpochProposal.Outcome, Never>?
 }
 
-/// Nodes that are being asked for something, of whom so many must do it.
+/// Tracks concurrent requests to several nodes, of which `needed` must succeed.
 struct Gathering {
     let needed: Int
     var waiting: Int
@@ -17,17 +17,16 @@ struct Gathering {
 }
 
 extension MetadataLog {
-    /// Has a change decided.
+    /// Proposes a metadata change and waits until it is decided.
     ///
     /// - Parameters:
-    ///   - timeout: for how long to try; a vote that is under way at its end is waited for.
-    ///   - provesNoChange: whether, where there is nothing to do, it succeeds only once a majority has proved that nothing
-    ///     newer has been decided.
-    ///   - provesRefusal: whether that proof is also needed before what `body` throws is thrown.
-    ///   - body: makes the new value of the present one; nil or an equal one when there is nothing to do. It is called
-    ///     again when another change came first. What it throws is thrown once the voters that answer know no newer
-    ///     value.
-    /// - Returns: the value with the change, which the listener has been told of.
+    ///   - timeout: how long to retry. A vote that is in progress at the timeout is still awaited.
+    ///   - provesNoChange: whether a no-op succeeds only after a majority has confirmed that nothing newer is decided.
+    ///   - provesRefusal: whether that confirmation is also needed before an error from `body` is rethrown.
+    ///   - body: derives the new metadata from the current one, or returns nil or an equal value for a no-op. It is
+    ///     called again if another change is decided first. Its error is rethrown once no responding voter has newer
+    ///     metadata.
+    /// - Returns: the metadata that includes the change, after the listener has been notified of it.
     package func change(
         timeout: Duration, provesNoChange: Bool = false, provesRefusal: Bool = false,
         _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
@@ -38,12 +37,12 @@ extension MetadataLog {
         var proposed: Set<UUID> = []
         var round: UInt64 = 1
         var pauseCount = 0
-        // For which a voter may have accepted an edit of this change, while nobody has said whose was decided.
+        // The epochs for which a voter may have accepted an edit of this change.
         var openEpochs: Set<UInt64> = []
         while true {
             guard !isStopped else { throw MetadataFailure.stopped }
             guard let before = metadata else { throw MetadataFailure.notStarted }
-            // An attempt that failed may have been completed by others since.
+            // Another proposer may have completed a failed attempt in the meantime.
             if recent.contains(where: { proposed.contains($0.id) }) {
                 await delivered(before.epoch)
                 return before
@@ -51,7 +50,8 @@ extension MetadataLog {
             var edit: MetadataEdit?
             var refusal: (any Error)?
             do { edit = try await self.edit(before, body) } catch {
-                // What is in the way may be this very change: a snapshot does not tell who has made it.
+                // The error may be caused by this very change, because a snapshot does not show which edits it
+                // contains.
                 guard openEpochs.allSatisfy(isKnown) else { throw MetadataFailure.contended(isUncertain: true) }
                 guard provesRefusal, provesNoChange, before.voters != [identity.id] else { throw error }
                 refusal = error
@@ -66,7 +66,7 @@ extension MetadataLog {
             if let edit { proposed.insert(edit.id) }
             let (outcome, mayBeCompleted) = try await decide(edit, from: before, round)
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
-            // A voter holds the ballots of failed attempts against later ones, also those of the same node.
+            // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
             if try await isOver(outcome, from: before) {
                 if let refusal { throw refusal }
@@ -79,24 +79,24 @@ extension MetadataLog {
             guard host.time.monotonicNanoseconds < end else {
                 throw failure(outcome, !openEpochs.allSatisfy(isKnown), before)
             }
-            // After another's change the next attempt may begin at once.
+            // If another node's change was chosen, retry without backoff.
             if case .chosen = outcome { continue }
             try await pause(pauseCount)
             pauseCount += 1
         }
     }
 
-    /// Whether this node has seen what was decided for an epoch.
+    /// Whether this node has seen the edit that was decided for an epoch.
     private func isKnown(_ epoch: UInt64) -> Bool { recent.contains { $0.epoch == epoch } }
 
-    /// Takes in what an attempt came to; whether it has proved that there is nothing to do.
+    /// Acts on the outcome of an attempt. Returns true if it has proved that there is nothing to do.
     private func isOver(_ outcome: EpochProposal.Outcome, from before: ClusterMetadata) async throws -> Bool {
         switch outcome {
         case .chosen(let chosen):
             do {
                 try await learn(chosen)
             } catch {
-                // The others are told all the same, and this node hears of it again with their next messages.
+                // Notify the peers anyway. This node learns the edit again through their next messages.
                 await announce(chosen)
                 throw MetadataFailure.notKept(reason: "\(error)", isDecided: true)
             }
@@ -115,18 +115,18 @@ extension MetadataLog {
         guard case .noMajority(let reachable, let needed) = outcome else {
             return .contended(isUncertain: isUncertain)
         }
-        // Others may be known to be away before this node's own disk has kept its vote.
+        // The attempt can fail on unreachable peers before this node has persisted its own vote.
         let ownCount: Int = before.voters.contains(identity.id) ? 1 : 0
         return .noMajority(reachable: max(reachable, ownCount), needed: needed, isUncertain: isUncertain)
     }
 
-    /// The edit that `body` wants; nil when it wants none.
+    /// Returns the edit that `body` asks for, or nil if there is none.
     private func edit(
         _ before: ClusterMetadata, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> MetadataEdit? {
         let wanted: ClusterMetadata?
         do { wanted = try body(before) } catch {
-            // What is wrong here may be right in a newer value that has not come yet.
+            // The change may be valid against newer metadata that has not arrived yet.
             await confirmNewest(before)
             if metadata?.epoch != before.epoch { return nil }
             throw error
@@ -163,7 +163,7 @@ extension MetadataLog {
         return (outcome, hasAskedToAccept)
     }
 
-    /// What the only voter wants is decided as soon as it is durable, unless it has accepted another node's edit.
+    /// Decides an edit as the only voter, by persisting it. An edit that was already accepted from another node wins.
     private func decideAlone(_ edit: MetadataEdit) async throws -> EpochProposal.Outcome {
         await enter(.write)
         defer { leave(.write) }
@@ -174,7 +174,7 @@ extension MetadataLog {
         do {
             try await advance(chosen, from: before)
         } catch let failure as MetadataError {
-            // The file may have its new name already, and then it counts at the next start.
+            // The file may already have been renamed, in which case the edit takes effect at the next start.
             throw MetadataFailure.notKept(reason: "\(failure)", isDecided: false)
         }
         return .chosen(chosen)
@@ -200,7 +200,7 @@ extension MetadataLog {
         }
     }
 
-    /// Asks one voter in the background: whoever is slow must not hold up the count of the others.
+    /// Sends the request to one voter in the background, so that a slow voter does not delay the others.
     private func ask(
         _ voter: NodeID, _ verb: Verb, _ body: [UInt8], _ phase: EpochProposal.Phase, _ number: UInt64,
         _ clusterID: UUID
@@ -224,7 +224,7 @@ extension MetadataLog {
             }
             return .answer(try MetadataMessages.decodeAnswer(answer))
         } catch {
-            // Whatever went wrong there, it is no vote.
+            // Any failure counts as a missing vote.
             return .silence
         }
     }
@@ -239,7 +239,7 @@ extension MetadataLog {
         carryOut(actions, number, clusterID)
     }
 
-    /// Tells all members of a decided edit, and waits a little for them to have it.
+    /// Sends a decided edit to all members, and waits briefly for their acknowledgments.
     private func announce(_ edit: MetadataEdit) async {
         await announce(edit, to: otherMembers)
     }
@@ -248,12 +248,10 @@ extension MetadataLog {
         (metadata?.members ?? []).filter { $0.state != .left && $0.id != identity.id }.map(\.id)
     }
 
-    /// Waits until all members act by an epoch that this node has.
+    /// Waits up to `patience` until all members have applied an epoch that this node has.
     ///
-    /// - Parameters:
-    ///   - patience: for how long, at most.
-    ///   - isAlive: whether it is worth while to wait for a member.
-    /// - Returns: the members that have not said so.
+    /// - Parameter isAlive: whether a member is worth waiting for.
+    /// - Returns: the members that have not confirmed the epoch.
     package func unconfirmed(
         _ epoch: UInt64, within patience: Duration, isAlive: @Sendable (NodeID) -> Bool
     ) async throws -> [NodeID] {
@@ -289,13 +287,13 @@ extension MetadataLog {
                 await log.confirmed(edit.epoch, by: node)
                 return true
             } catch {
-                // It will see the epoch in the next message and fetch the edit.
+                // The member will see the epoch in the next message and fetch the edit.
                 return false
             }
         }
     }
 
-    /// Makes sure, if a majority of the voters can be reached, that no newer value than `before` has been decided.
+    /// Catches up with a majority of the voters, if reachable, in case metadata newer than `before` has been decided.
     private func confirmNewest(_ before: ClusterMetadata) async {
         if before.voters == [identity.id] { return }
         _ = await gather(before.voters, needed: before.majority) { log, voter in
@@ -303,15 +301,15 @@ extension MetadataLog {
         }
     }
 
-    /// Learns, if a majority of the voters can be reached, what has been decided.
+    /// Fetches the latest decided metadata from a majority of the voters, if they are reachable.
     package func refresh() async {
         guard let metadata, !isStopped else { return }
         await confirmNewest(metadata)
     }
 
-    /// Has `work` done for each of some nodes at once.
+    /// Runs `work` for all `nodes` concurrently.
     ///
-    /// - Returns: for how many it succeeded, as soon as these are enough or all have ended.
+    /// - Returns: the number of successes, as soon as it reaches `needed` or all calls have finished.
     private func gather(
         _ nodes: [NodeID], needed: Int, _ work: @escaping @Sendable (MetadataLog, NodeID) async -> Bool
     ) async -> Int {
@@ -339,7 +337,7 @@ extension MetadataLog {
         gathering.continuation.resume(returning: gathering.succeeded)
     }
 
-    /// Waits for a random time that grows with the number of attempts, so that proposers come out of step.
+    /// Sleeps for an exponential backoff with jitter, so that competing proposers stop colliding.
     func pause(_ attempt: Int) async throws {
         let longest: UInt64 = MetadataLog.nanoseconds(settings.longestPause)
         let first: UInt64 = MetadataLog.nanoseconds(settings.firstPause)

@@ -3,9 +3,9 @@ import Primitives
 
 /// Why the voters were not replaced. Nothing was changed.
 package enum VoterRecoveryRefused: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Enough voters are left to decide in the usual way.
+    /// Enough voters are left for a normal decision.
     case hasMajority
-    /// Members that were not declared lost and do not answer. They may know decisions that the others do not.
+    /// Members that were not declared lost and do not respond. They may know decisions that the others do not.
     case unaccounted([NodeID])
     /// A surviving member runs a release that cannot record lost nodes.
     case olderRelease
@@ -21,7 +21,7 @@ package enum VoterRecoveryRefused: Error, Equatable, Sendable, CustomStringConve
     }
 }
 
-/// The way out when a majority of the voters is lost for good.
+/// Recovery from the permanent loss of a majority of the voters.
 extension MetadataLog {
     /// More epochs than lost voters can have decided unseen, so that one that returns adopts the survivors' metadata.
     private static let recoveryEpochGap: UInt64 = 1_000_000
@@ -32,10 +32,10 @@ extension MetadataLog {
 
     /// Chooses new voters among the survivors, without a vote. This is safe only if the lost nodes really are dead.
     ///
-    /// Every other member has to answer. The result depends on nothing but their metadata, so two survivors that do this at
-    /// once arrive at the same value.
+    /// Every other member must respond. The result depends only on their metadata, so two survivors that run this
+    /// concurrently arrive at the same value.
     ///
-    /// - Parameter formats: the newest that all survivors know.
+    /// - Parameter formats: the newest format version that all survivors support.
     package func recoverVoters(without lost: Set<NodeID>, formats: Formats) async throws {
         await enter(.propose)
         defer { leave(.propose) }
@@ -50,8 +50,8 @@ extension MetadataLog {
             after.retainEverything()
         }
         after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
-        // A lost node may have made a recovery of its own, from fewer losses, of which no survivor has heard.
-        // The smallest loss skips one gap, as release 1.10 does for every loss.
+        // A lost node may have run its own recovery, from fewer losses, that no survivor knows of. The smallest loss
+        // skips one gap, which is what release 1.10 skips for every loss.
         let tolerated: Int = before.voters.count - before.majority
         // Each loss counts once, or a series of such recoveries would outrank this one.
         let counted: Int = before.formats >= .orderedRecoveries ? before.lostNodes.count : 0
@@ -70,7 +70,7 @@ extension MetadataLog {
     private func newestAmongSurvivors(_ lost: Set<NodeID>) async throws -> ClusterMetadata {
         var asked: Set<NodeID> = []
         var silent: [NodeID] = []
-        // What one of them knows may include further members.
+        // Catching up from one survivor may reveal further members.
         while let node = metadata?.survivors(lost).first(where: { !asked.contains($0) }) {
             asked.insert(node)
             if await !catchUp(from: node) { silent.append(node) }
@@ -91,7 +91,7 @@ extension MetadataLog {
         for voter in before.voters where !lost.contains(voter) {
             var reply: EpochProposal.Reply = await self.reply(
                 of: voter, .metadataPrepare, prepare(MetadataLog.recoveryRound))
-            // After a recovery that failed, ordinary proposers continue above its round.
+            // After a failed recovery, ordinary proposers continue above its round.
             if case .answer(.refused(let promised)) = reply {
                 reply = await self.reply(
                     of: voter, .metadataPrepare, prepare(promised.round &+ MetadataLog.recoveryRoundGap))
@@ -104,12 +104,12 @@ extension MetadataLog {
 }
 
 extension ClusterMetadata {
-    /// Whether nothing can ever be decided again once some nodes are gone.
+    /// Whether losing these nodes leaves too few voters for any decision.
     package func hasLostMajority(without lost: Set<NodeID>) -> Bool {
         voters.count { !lost.contains($0) } < majority
     }
 
-    /// The members that have neither left nor are lost, ascending.
+    /// Returns the members that have neither left nor been lost, sorted.
     package func survivors(_ lost: Set<NodeID>) -> [NodeID] {
         members.filter { $0.state != .left && !lost.contains($0.id) && !lostNodes.contains($0.id) }.map(\.id)
     }

@@ -1,28 +1,28 @@
 package import Environment
 import Primitives
 
-/// What seeds are asked for: which cluster there is, and where members are that have moved.
+/// Queries seeds for their cluster, and tracks members whose address has changed.
 extension MetadataLog {
-    /// What was found at the addresses of seeds, this node's own left out.
+    /// The results of querying the seeds, excluding this node's own address.
     package struct SeedSurvey: Sendable {
-        /// Who answered as a member of this node's cluster.
+        /// The seeds that responded as members of this node's cluster.
         package var members: [NodeID] = []
-        /// Clusters of the same name, and the seed that told of each.
+        /// Other clusters with the same name, each with the seed that reported it.
         package var others: [(seed: SocketAddress, cluster: ClusterMetadata)] = []
-        /// Seeds that do not talk to this node, and their words.
+        /// The seeds that rejected this node, with their reasons.
         package var refusals: [(seed: SocketAddress, reason: String)] = []
-        /// What a seed says whose cluster writes formats that this node does not know.
+        /// The message from a seed whose cluster writes a format version that this node does not support.
         package var outdated: String?
-        /// Seeds that gave no answer.
+        /// The seeds that did not respond.
         package var silent: [SocketAddress] = []
     }
 
     enum SeedAnswer {
         case cluster(ClusterMetadata, at: NodeID)
         case none
-        /// The node there does not talk to this one.
+        /// The seed rejected this node.
         case refused(String)
-        /// Its cluster writes formats that this node does not know.
+        /// The seed's cluster writes a format version that this node does not support.
         case outdated(String)
         case silence
     }
@@ -31,7 +31,7 @@ extension MetadataLog {
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: MetadataMessages.noCluster, after: 0))
         do throws(MessageFailure) {
             let answer = try await messenger.request(.metadataFetch, body, at: seed, timeout: settings.seedTimeout)
-            // A seed list may name this node by an address that it does not know itself by.
+            // A seed list may contain this node under an address that it does not recognize as its own.
             if answer.sender == identity.id { return .none }
             guard case .snapshot(let snapshot) = try? MetadataMessages.decodeFetched(answer.body) else { return .none }
             return .cluster(snapshot, at: answer.sender)
@@ -40,13 +40,12 @@ extension MetadataLog {
             if case .refused(_, otherCluster, let reason) = error { return .refused(reason) }
             let outdated: UInt16 = TransportFailure.refusedConnection + UInt16(HandshakeRefusal.noCommonFormats)
             if case .refused(_, outdated, let reason) = error { return .outdated(reason) }
-            // It is asked again in a moment; in the end the caller learns that no seed answered.
+            // The seed is retried shortly. If none ever responds, the caller reports that.
             return .silence
         }
     }
 
-    /// Asks the seeds once. A member of this node's cluster that answers at another address than it had is found there
-    /// from now on.
+    /// Queries each seed once. If a member of this cluster responds at a new address, that address is used from now on.
     package func survey(_ seeds: SeedAddresses) async -> SeedSurvey {
         var survey = SeedSurvey()
         for seed in seeds.addresses where seed != identity.internode {
@@ -59,7 +58,7 @@ extension MetadataLog {
                 survey.members.append(node)
                 moved(node, to: seed)
                 if snapshot.epoch > metadata.epoch {
-                    // What cannot be kept now is fetched with the next message that mentions it.
+                    // If it cannot be stored now, the next message with that epoch triggers another fetch.
                     try? await adopt(snapshot)
                 }
             case .none: break
@@ -71,10 +70,10 @@ extension MetadataLog {
         return survey
     }
 
-    // MARK: Members at other addresses
+    // MARK: Address changes
 
-    /// A member has shown up at an address. When the cluster knows another one, and the member does not bring that up to
-    /// date itself because it finds no majority, this node does it.
+    /// Records that a member was seen at an address. If the metadata has another address, and the member cannot update
+    /// it because it reaches no majority, this node updates it.
     package func moved(_ node: NodeID, to address: SocketAddress) {
         guard node != identity.id, let member = metadata?.member(node), member.state != .left,
             member.internode != address, address.port != 0
@@ -96,7 +95,7 @@ extension MetadataLog {
             let rank: Int = metadata.members.firstIndex { $0.id == identity.id } ?? 0
             let wanted: [NodeID: SocketAddress] = movedMembers
             do {
-                // They do it themselves when they can.
+                // Give the members time to update their own entries.
                 try await host.time.sleep(for: settings.longestPause + settings.rankDelay * min(rank, 8))
                 _ = try await change(timeout: settings.fetchTimeout) { before in
                     var after: ClusterMetadata = before
@@ -111,7 +110,7 @@ extension MetadataLog {
             } catch is CancellationError {
                 return
             } catch {
-                // No majority yet: those who are missing are still to be found.
+                // No majority yet. The missing voters still have to be located.
             }
         }
     }

@@ -2,22 +2,22 @@ import DataModel
 package import Environment
 import Primitives
 
-/// How a node finds its cluster.
+/// How a node finds its cluster at startup.
 ///
-///     on the disk ──▶ go on from there, ask the seeds who has moved, and say so if the own address is another one
-///     a schema of a node that was alone ──▶ a cluster of one with that schema
+///     metadata on disk ──▶ resume, ask the seeds which members have moved, and update this node's own address
+///     the schema file of a standalone node ──▶ a single-node cluster with that schema
 ///     a seed knows a cluster ──▶ join it
-///     no seed does, and this is the first of them ──▶ found one
+///     no seed does, and this node is the first seed ──▶ found one
 extension MetadataLog {
-    /// Returns when the node has found its cluster and the listener has been told: as a member, unless it is new and may
-    /// not come at once.
+    /// Returns once the node has found its cluster and the listener has been notified. The node is then a member,
+    /// unless it is new and `joins` does not let it join immediately.
     ///
     /// - Parameters:
-    ///   - seeds: where other nodes may be, asked for again each time; this node's own address among them, or none at
-    ///     all, lets it found a cluster.
-    ///   - timeout: for how long to look for a cluster and to try to join it.
-    ///   - hasData: whether the node has stored something in a former life, and so belongs to a cluster already.
-    ///   - joins: whether a new node may become a member at once, without data, of a cluster like this.
+    ///   - seeds: resolves the seed addresses on each attempt. The node may found a cluster if they include its own
+    ///     address or are empty.
+    ///   - timeout: how long to look for a cluster and try to join it.
+    ///   - hasData: whether the node has data from an earlier run, and so already belongs to a cluster.
+    ///   - joins: whether a new node may join this cluster immediately, without streaming.
     package func start(
         seeds: @escaping @Sendable () async -> SeedAddresses, timeout: Duration, hasData: Bool = false,
         joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }
@@ -38,7 +38,7 @@ extension MetadataLog {
         registerHandlers()
         let isRestart: Bool = metadata != nil
         if !isRestart { try await find(seeds, until: end) }
-        // Whoever carries messages learns from the listener where the members are.
+        // The messaging layer learns the members' addresses from the listener.
         await delivered(metadata?.epoch ?? 0)
         if isRestart {
             try await checkSeeds(await seeds())
@@ -56,7 +56,7 @@ extension MetadataLog {
         return now
     }
 
-    /// As above, with addresses that stay the same.
+    /// Starts with a fixed list of seeds.
     package func start(
         seeds: [SocketAddress], timeout: Duration, joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }
     ) async throws -> ClusterMetadata {
@@ -98,7 +98,7 @@ extension MetadataLog {
                 }
             }
             if let refusal { throw MetadataFailure.refusedBySeeds(reason: refusal) }
-            // All seeds agree on which of them is the first, so that at most one founds a cluster.
+            // All seeds agree on which of them is the first, so at most one founds a cluster.
             let isFirst: Bool = others.allSatisfy { SocketAddress.precedes(identity.internode, $0) }
             let isSeed: Bool = known.addresses.contains(identity.internode)
             let isFounder: Bool = isSeed && isFirst || known.addresses.isEmpty && known.unknownNames.isEmpty
@@ -124,8 +124,8 @@ extension MetadataLog {
         }
     }
 
-    /// Whether this node, which founded a cluster alone and has no data, is to join that of its seeds instead; then it
-    /// has forgotten its own but for what the other one replaces.
+    /// Returns true if this node founded a cluster alone, has no data, and should join its seeds' cluster instead. It
+    /// then discards its edits and acceptor state, and keeps only the snapshot, which the other cluster's replaces.
     private func givesUp(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses) async throws -> Bool {
         guard own.isUnused, own.member(identity.id) != nil else { return false }
         for seed in await seeds().addresses where seed != identity.internode {
@@ -136,7 +136,7 @@ extension MetadataLog {
         return false
     }
 
-    /// A member whose seeds all belong to another cluster is not where it should be.
+    /// Throws if the seeds that respond all belong to another cluster.
     private func checkSeeds(_ seeds: SeedAddresses) async throws {
         let found: SeedSurvey = await survey(seeds)
         guard found.members.isEmpty, let own = metadata else { return }
@@ -145,7 +145,7 @@ extension MetadataLog {
             throw MetadataFailure.seedsOfAnotherCluster(
                 own: own.clusterName, ownID: own.clusterID, seed: refusal.seed, reason: refusal.reason)
         }
-        // Where one of the two was founded by mistake it joins the other.
+        // If one of the two clusters was founded by mistake, its node joins the other.
         let foreign = found.others.first { !$0.cluster.givesWay(to: own) && !own.givesWay(to: $0.cluster) }
         guard let (seed, other) = foreign else { return }
         throw MetadataFailure.seedsOfAnotherCluster(
@@ -182,7 +182,7 @@ extension MetadataLog {
         }
     }
 
-    /// Brings the addresses and the release of this node's entry up to date, however long that takes.
+    /// Updates the addresses, name and release in this node's member entry. Retries until it succeeds.
     func keepOwnEntry() async {
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
@@ -206,14 +206,14 @@ extension MetadataLog {
                     return after
                 }
             } catch {
-                // No majority yet, as is usual while a cluster starts.
+                // No majority yet, which is normal while a cluster starts.
                 guard await rested() else { return }
             }
         }
     }
 
-    /// Asks the other members once what happened while this node was away: it may have been taken out of the ring. Who
-    /// does not answer soon is not waited for, because all may be starting.
+    /// Catches up from a peer after a restart, because this node may have been removed from the ring. It waits only
+    /// briefly, because all nodes may be starting.
     private func hearTheNews() async {
         let news = News()
         inBackground("metadata-catch-up") { log in
@@ -232,13 +232,13 @@ extension MetadataLog {
         }
     }
 
-    /// Whether an answer has come.
+    /// Signals that the catch-up has finished.
     private actor News {
         private(set) var hasCome = false
         func come() { hasCome = true }
     }
 
-    /// - Returns: false when the node is stopping.
+    /// Sleeps before a retry. Returns false if the node is stopping.
     private func rested() async -> Bool {
         do { try await host.time.sleep(for: settings.longestPause) } catch { return false }
         return !isStopped
@@ -246,7 +246,8 @@ extension MetadataLog {
 
     // MARK: Voters
 
-    /// Sees to it that those vote who should: each member waits for those before it, the first one does it.
+    /// Updates the voters if they differ from `chosenVoters`. Members wait by rank, so normally only the first
+    /// proposes.
     func watchVoters() {
         guard !isWatchingVoters, let metadata, metadata.chosenVoters != metadata.voters,
             metadata.member(identity.id)?.state == .normal
@@ -269,8 +270,8 @@ extension MetadataLog {
                     return after
                 }
             } catch {
-                // Without a majority of the present voters nobody can choose others; the next member that is reached
-                // may change that.
+                // Changing the voters needs a majority of the current ones. Retry, because another may become
+                // reachable.
                 guard await rested() else { return }
             }
         }

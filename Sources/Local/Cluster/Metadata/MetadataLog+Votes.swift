@@ -1,7 +1,6 @@
 import Environment
 import Primitives
 
-/// What other nodes ask of this one.
 extension MetadataLog {
     func registerHandlers() {
         for verb in [Verb.metadataPrepare, .metadataAccept] {
@@ -11,12 +10,12 @@ extension MetadataLog {
         messenger.handle(.metadataFetch) { message in try await self.fetch(message) }
     }
 
-    /// A voter's answer to `metadataPrepare` or `metadataAccept`.
+    /// Returns this voter's response to `metadataPrepare` or `metadataAccept`.
     func vote(_ message: IncomingMessage) async throws -> [UInt8] {
         let request: VoteRequest = try MetadataLog.read { () throws(DecodingError) in try VoteRequest(message) }
         try checkCluster(request.clusterID)
         if let known = metadata?.epoch, request.epoch > known + 1 {
-            // When the proposer cannot say what happened before, this node has no vote and says so below.
+            // If catching up from the proposer fails, this node responds below that it is behind.
             _ = await catchUp(from: message.sender)
         }
         await enter(.write)
@@ -25,7 +24,7 @@ extension MetadataLog {
         return MetadataMessages.encode(answer)
     }
 
-    /// The caller has the turn to write. The answer is not given before the state that it speaks of is durable.
+    /// Persists the new acceptor state before returning the response. The caller must hold the write lock.
     private func answer(to request: VoteRequest) async throws -> EpochAcceptor.Answer {
         guard let metadata, !isStopped else { return .behind(epoch: 0) }
         if request.epoch == metadata.epoch + 1, !metadata.voters.contains(identity.id) { return .notVoter }
@@ -96,7 +95,7 @@ extension MetadataLog {
     }
 }
 
-/// What a proposer asks a voter.
+/// A decoded prepare or accept request.
 private struct VoteRequest {
     enum Question {
         case prepare(MetadataBallot)

@@ -3,15 +3,15 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// Keeps the cluster's metadata: learns what was decided, votes, and has changes decided.
+/// Maintains the cluster metadata: it learns decided edits, votes on proposals, and proposes changes.
 ///
 ///     change ─▶ EpochProposal ─▶ voters' EpochAcceptors ─▶ chosen edit ─▶ disk ─▶ value ─▶ listener
 ///                                                             └─▶ metadataCommit to all members
 ///
-/// The rules are in the values; the actor sends what they say, makes state durable before it shows, and keeps the
-/// order: states change one at a time, and the listener is told of one value after another.
+/// The Paxos rules are in the value types. The actor sends their messages and persists state before publishing it. It
+/// serializes state changes, and notifies the listener of each value in order.
 package actor MetadataLog {
-    /// Who this node is, for the entry of it among the members.
+    /// The properties of this node that go into its member entry.
     package struct Identity: Sendable {
         package var id: NodeID
         package var clusterName: String
@@ -19,12 +19,12 @@ package actor MetadataLog {
         package var native: SocketAddress
         package var datacenter: String
         package var rack: String
-        /// Those of the first node of a cluster; others are given theirs when they join.
+        /// Its tokens are used only if this node founds the cluster. A joining node is allocated new ones.
         package var node: LocalNode
         package var releaseVersion: String
-        /// The newest that this node knows: those of a cluster that it founds, and the most that it takes part in.
+        /// The newest format version that this node supports. It founds clusters with it, and rejects newer ones.
         package var formats: Formats
-        /// What the operator calls it; empty for nothing.
+        /// The name that the operator gave the node, or empty.
         package var name: String
 
         package init(
@@ -46,49 +46,48 @@ package actor MetadataLog {
 
     /// When a node that finds no cluster founds one.
     package enum Founding: Sendable {
-        /// Only the first of the seeds, once none of them can have a cluster.
+        /// Only the first seed founds one, after waiting long enough to rule out that another seed has a cluster.
         case whenNobodyHasOne
-        /// The same without waiting for seeds that do not answer.
+        /// Likewise, but without waiting for seeds that do not respond.
         case atOnce
         case never
     }
 
-    /// How long it waits and how much it keeps.
+    /// Timeouts and retention limits.
     package struct Settings: Sendable {
-        /// For a voter's answer.
+        /// The timeout for a vote.
         package var voteTimeout: Duration = .seconds(1)
-        /// For edits or a snapshot.
+        /// The timeout for fetching edits or a snapshot.
         package var fetchTimeout: Duration = .seconds(5)
-        /// The same in the background, where nothing waits for it: enough for the largest edit at 2 Mbit/s.
+        /// The timeout for a background fetch, which blocks nothing. It allows for the largest edit at 2 Mbit/s.
         package var followTimeout: Duration = .seconds(150)
-        /// For an answer to come, before whoever mentions a newer epoch is asked as well. It doubles with each unanswered
-        /// request, so that copies of a large answer do not saturate a slow link.
+        /// How long to wait for a fetch before also fetching from the next node that reports a newer epoch. It doubles
+        /// with each unanswered request, so that duplicates of a large response do not saturate a slow link.
         package var fetchPatience: Duration = .milliseconds(500)
-        /// For members to say that they have a change, before whoever made it hears of success.
+        /// How long to wait for members to acknowledge a change before reporting success to the caller.
         package var commitPatience: Duration = .milliseconds(300)
-        /// Whether a node that finds no cluster founds one.
         package var founding: Founding = .whenNobodyHasOne
-        /// For seeds that do not answer, before the first of them founds a cluster: they may belong to one and be
+        /// How long the first seed waits for silent seeds before it founds a cluster. They may belong to one and be
         /// starting.
         package var foundingPatience: Duration = .seconds(30)
-        /// The same where the only seeds without an answer are names that have no address.
+        /// The same wait if the only missing seeds are host names that do not resolve.
         package var namePatience: Duration = .seconds(5)
-        /// For members to tell a node that starts what has happened meanwhile.
+        /// How long a restarting node waits to catch up from its peers.
         package var newsPatience: Duration = .seconds(2)
         package var seedTimeout: Duration = .seconds(1)
         package var seedInterval: Duration = .milliseconds(100)
-        /// Between two attempts, at most this times a power of two, and never more than `longestPause`.
+        /// The base of the exponential backoff between attempts. `longestPause` is its cap.
         package var firstPause: Duration = .milliseconds(10)
         package var longestPause: Duration = .seconds(1)
-        /// Before a member does what every member sees to be done, for each member before it.
+        /// The delay per rank before a member proposes a change that every member sees is needed.
         package var rankDelay: Duration = .milliseconds(500)
-        /// After so many edits the value is kept as a whole.
+        /// The number of edits between snapshots.
         package var snapshotInterval = 64
-        /// Edits that are kept in memory for nodes that are behind.
+        /// The number of edits kept in memory for nodes that are behind.
         package var retainedEditCount = 256
-        /// Of these, the oldest go first when they take more than this together; the last few always stay.
+        /// The size limit for those edits. The oldest are evicted first, and the last few are always kept.
         package var retainedByteCount = 8 << 20
-        /// What a cluster has that this node founds.
+        /// The initial schema of a cluster that this node founds.
         package var foundingSchema = Schema()
 
         package init() {}
@@ -100,12 +99,12 @@ package actor MetadataLog {
     let settings: Settings
     let store: MetadataStore
     private nonisolated let shown: Mutex<ClusterMetadata?> = Mutex(nil)
-    /// Until when nobody is asked for what others have mentioned, because somebody has been; 0 when nobody has.
+    /// Until this time, no new background fetch starts because one is in progress. 0 if none is.
     private nonisolated let followingUntil = Atomic<UInt64>(0)
     private nonisolated let unansweredCount: Atomic<Int> = Atomic(0)
 
     var metadata: ClusterMetadata?
-    /// The last edits, ascending and without gaps, up to the one that led to `metadata`.
+    /// The most recent edits, in order and without gaps, up to the one that produced `metadata`.
     var recent: [MetadataEdit] = []
     var acceptor = EpochAcceptor(epoch: 1)
     private var recentByteCount = 0
@@ -113,19 +112,19 @@ package actor MetadataLog {
     var sizeLimit: MetadataSizeLimit = MetadataSizeLimit()
     var isStopped = false
     private var turns = Turns()
-    /// Whether this node has made its cluster at this start.
+    /// Whether this node founded its cluster during this start.
     package internal(set) var hasFounded = false
     var attempt: ProposalInFlight?
     var attemptCount: UInt64 = 0
     var gatherings: [UInt64: Gathering] = [:]
     var gatheringCount: UInt64 = 0
-    /// Up to which epoch members have said that they act by it.
+    /// The latest epoch that each member has confirmed as applied.
     var confirmedEpochs: [NodeID: UInt64] = [:]
     var isWatchingVoters = false
-    /// Members that have shown up at other addresses than the cluster knows.
+    /// Members that were seen at an address other than the one in the metadata.
     var movedMembers: [NodeID: SocketAddress] = [:]
     var isMovingMembers = false
-    /// Is told where a member is, before the cluster knows it.
+    /// Called with a member's new address before the metadata has it.
     private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Void)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
     private var undelivered: [ClusterMetadata] = []
@@ -133,7 +132,7 @@ package actor MetadataLog {
     private var isDelivering = false
     private var awaitingDelivery: [(epoch: UInt64, continuation: UnsafeContinuation<Void, Never>)] = []
 
-    /// - Parameter directory: where the files are kept, with those of `LocalNodeFile` and `SchemaFile`.
+    /// - Parameter directory: the metadata directory, shared with `LocalNodeFile` and `SchemaFile`.
     package init(
         host: Host, messenger: any Messenger, directory: String, identity: Identity, settings: Settings = Settings()
     ) {
@@ -144,27 +143,28 @@ package actor MetadataLog {
         self.store = MetadataStore(disk: host.disk, directory: directory)
     }
 
-    // MARK: What others see
+    // MARK: Interface
 
-    /// The newest value that this node has; nil before it has found its cluster.
+    /// The newest metadata that this node has, or nil before it has found its cluster.
     package nonisolated var current: ClusterMetadata? { shown.withLock { $0 } }
 
-    /// The epoch of `current`; 0 before there is one.
+    /// The epoch of `current`, or 0 if there is none.
     package nonisolated var epoch: UInt64 { shown.withLock { $0?.epoch ?? 0 } }
 
-    /// Names who is told of every new value, one after the other, in order. Called before `start`.
+    /// Sets the listener, which receives every new value in order, one at a time. Must be called before `start`.
     ///
-    /// `change` returns when the listener has returned for the change, so the listener must not wait for another one.
+    /// `change` returns only after the listener has processed the change, so the listener must not wait for another
+    /// change.
     package func listen(_ body: @escaping @Sendable (ClusterMetadata) async -> Void) {
         listener = body
     }
 
-    /// Names who is told at once that a member has another address now. Called before `start`.
+    /// Sets the callback that is notified immediately of a member's new address. Must be called before `start`.
     package func whenMoved(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Void) {
         addressSeen = body
     }
 
-    /// Says that a node mentioned an epoch. When it is news, it is fetched in the background.
+    /// Reports an epoch seen in a node's message. A newer epoch is fetched in the background.
     package nonisolated func observed(epoch: UInt64, at node: NodeID) {
         guard epoch > self.epoch, self.epoch > 0 else { return }
         let now: UInt64 = host.time.monotonicNanoseconds
@@ -180,11 +180,11 @@ package actor MetadataLog {
         }
     }
 
-    /// Says where clients connect, when that has become known only after the start.
+    /// Sets the client address, if it becomes known only after startup.
     package func clientsConnect(at address: SocketAddress) async throws {
         guard identity.native != address else { return }
         identity.native = address
-        // Alone it takes no time; with others it may take until a majority is there.
+        // A sole voter decides immediately. Otherwise the update may have to wait for a majority.
         if metadata?.voters == [identity.id] {
             await keepOwnEntry()
         } else {
@@ -192,13 +192,13 @@ package actor MetadataLog {
         }
     }
 
-    /// Takes part in nothing any more. What waits for others ends when they answer or fail to.
+    /// Stops taking part in consensus. Pending calls end when their requests complete or fail.
     package func stop() {
         isStopped = true
     }
 
     private func follow(_ node: NodeID) async {
-        // A node that cannot be reached is left for the next message of any node.
+        // If the node is unreachable, the next message from any node triggers another fetch.
         _ = await catchUp(from: node, timeout: settings.followTimeout)
         unansweredCount.store(0, ordering: .relaxed)
         followingUntil.store(0, ordering: .relaxed)
@@ -210,7 +210,7 @@ package actor MetadataLog {
 
     // MARK: Learning
 
-    /// Takes a decided edit, if it is the next one.
+    /// Applies a decided edit if it is the next one.
     func learn(_ edit: MetadataEdit) async throws {
         await enter(.write)
         defer { leave(.write) }
@@ -218,7 +218,7 @@ package actor MetadataLog {
         try await advance(edit, from: before)
     }
 
-    /// The caller has the turn to write.
+    /// The caller must hold the write lock.
     func advance(_ edit: MetadataEdit, from before: ClusterMetadata) async throws {
         let after: ClusterMetadata = try before.applying(edit)
         try checkFormats(of: after)
@@ -233,13 +233,13 @@ package actor MetadataLog {
         do throws(MetadataError) {
             try await store.save(after)
         } catch {
-            // The edits hold all that the snapshot would; the next edit tries it again.
+            // The edits hold everything that the snapshot would. The next edit retries the snapshot.
             return
         }
         savedEditCount = 0
     }
 
-    /// Whoever waits for a change finds it among the last few.
+    /// Always keeps the last few edits, because `change` looks for its own edit among them.
     private func trimRecent() {
         while recent.count > 8,
             recent.count > settings.retainedEditCount || recentByteCount > settings.retainedByteCount
@@ -248,7 +248,7 @@ package actor MetadataLog {
         }
     }
 
-    /// Takes a whole value from another node, if it is newer.
+    /// Adopts a snapshot if it is newer.
     func adopt(_ snapshot: ClusterMetadata) async throws {
         await enter(.write)
         defer { leave(.write) }
@@ -266,7 +266,7 @@ package actor MetadataLog {
         show(snapshot)
     }
 
-    /// A cluster that has gone on to formats which this node does not know is no place for it.
+    /// Throws if the cluster writes a format version that this node does not support.
     func checkFormats(of metadata: ClusterMetadata) throws(MetadataError) {
         guard metadata.formats > identity.formats else { return }
         throw .newer(
@@ -274,7 +274,7 @@ package actor MetadataLog {
             reason: "formats \(metadata.formats), and this node supports up to \(identity.formats)")
     }
 
-    /// Goes on from what was on the disk.
+    /// Resumes from the state on disk.
     func resume(_ saved: MetadataStore.Saved) {
         recent = saved.edits
         recentByteCount = recent.reduce(0) { $0 + $1.byteCount }
@@ -285,7 +285,7 @@ package actor MetadataLog {
     }
 
     private func show(_ value: ClusterMetadata) {
-        // With newer formats the entry may say more, and a node that was declared lost reports back.
+        // A newer format may allow more fields in this node's entry, and a node that was declared lost reports back.
         if let before = metadata,
             before.formats < value.formats || value.lostNodes.subtracting(before.lostNodes).contains(identity.id)
         {
@@ -314,15 +314,15 @@ package actor MetadataLog {
         isDelivering = false
     }
 
-    /// Returns when the listener has been told of an epoch that was shown.
+    /// Waits until the listener has processed an epoch that has been published.
     func delivered(_ epoch: UInt64) async {
         guard deliveredEpoch < epoch, metadata?.epoch ?? 0 >= epoch else { return }
         await withUnsafeContinuation { awaitingDelivery.append((epoch, $0)) }
     }
 
-    /// Fetches what a node knows and this one does not.
+    /// Fetches the metadata that a peer has and this node lacks.
     ///
-    /// - Returns: whether the node answered, and this node now knows as much.
+    /// - Returns: whether the peer responded and this node has reached its epoch.
     func catchUp(from node: NodeID, timeout: Duration? = nil) async -> Bool {
         guard node != identity.id, let clusterID = metadata?.clusterID else { return node == identity.id }
         while !isStopped {
@@ -339,18 +339,18 @@ package actor MetadataLog {
                     if metadata?.epoch ?? 0 >= epoch { return true }
                 }
             } catch {
-                // The node is asked again, or another one, when the next message tells of a newer epoch.
+                // The next message with a newer epoch triggers another fetch, from this or another node.
                 return false
             }
-            // An answer that leads nowhere is not asked for again.
+            // Do not repeat a fetch that made no progress.
             if metadata?.epoch ?? 0 <= known { return false }
         }
         return false
     }
 
-    // MARK: Turns
+    // MARK: Locks
 
-    // An actor lets others in at every await; what must not overlap takes turns.
+    // Actors are reentrant at every await, so operations that must not overlap hold a lock.
     func enter(_ kind: Turns.Kind) async {
         if turns.take(kind) { return }
         await withUnsafeContinuation { turns.wait(kind, $0) }
@@ -361,7 +361,7 @@ package actor MetadataLog {
     }
 }
 
-/// Who may do what only one may do at a time, in the order of asking.
+/// FIFO locks for the operations of `MetadataLog` that must not overlap.
 struct Turns {
     enum Kind {
         /// Changing the state and the files.

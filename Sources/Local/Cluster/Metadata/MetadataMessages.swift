@@ -1,18 +1,18 @@
 import DataModel
 import Primitives
 
-/// The bodies of the messages by which nodes agree on metadata (docs/formats/metadata.md). Integers are big-endian.
+/// The bodies of the metadata consensus messages (docs/formats/metadata.md). Integers are big-endian.
 enum MetadataMessages {
-    /// The refusal of a message that is about another cluster.
+    /// Rejection code: the message is for another cluster.
     static let anotherCluster: UInt16 = 1
-    /// The refusal of a message that is none.
+    /// Rejection code: the message cannot be decoded.
     static let malformed: UInt16 = 2
-    /// The refusal of what the disk could not keep.
+    /// Rejection code: the state could not be written to disk.
     static let diskFailed: UInt16 = 3
-    /// The node has not got what was decided before.
+    /// Rejection code: the node lacks earlier epochs.
     static let behind: UInt16 = 4
 
-    /// The most edits, and about the most bytes of them, in one answer to a fetch.
+    /// The maximum number of edits in a fetch response, and the approximate limit of their size.
     static let maximumEditCount = 1_024
     static let editsByteCount = 4 << 20
 
@@ -35,14 +35,14 @@ enum MetadataMessages {
     struct Fetch: Hashable, Sendable {
         /// All zero for a node that belongs to no cluster yet.
         var clusterID: UUID
-        /// What the sender knows; 0 for nothing.
+        /// The sender's epoch, or 0 if it has no metadata.
         var after: UInt64
     }
 
     enum Fetched: Hashable, Sendable {
         /// The node belongs to no cluster.
         case nothing
-        /// The next edits, of which there may be none. `epoch` is how far the sender of the answer is.
+        /// The next edits, possibly none. `epoch` is the responder's latest epoch.
         case edits([MetadataEdit], epoch: UInt64)
         case snapshot(ClusterMetadata)
     }

@@ -1,6 +1,6 @@
 import DataModel
 
-/// Refuses edits that nodes could store but not read back, since those nodes would no longer start.
+/// Rejects edits that nodes could store but not read back, since those nodes would no longer start.
 struct MetadataSizeLimit {
     /// An upper bound for the snapshot of an epoch, which spares most edits from encoding one.
     private var bound: (epoch: UInt64, byteCount: Int) = (0, 0)

@@ -3,12 +3,12 @@ import Primitives
 
 /// The files that hold a node's metadata (docs/formats/metadata.md).
 ///
-///     cluster                  the value at some epoch
-///     edit-00000000000000000017  what led to epoch 17; one file for each epoch since then
-///     acceptor                 what this node has promised and accepted as a voter
+///     cluster                    a snapshot at some epoch
+///     edit-00000000000000000017  the edit that led to epoch 17; one file for each epoch since the snapshot
+///     acceptor                   what this node has promised and accepted as a voter
 ///
-/// Each is replaced as a whole and durable when a method returns, so that after a crash each is there entirely or not
-/// at all, and damage is never taken for a torn end.
+/// Each file is replaced atomically and is durable when a method returns. After a crash it is either complete or
+/// absent, so corruption is never mistaken for a torn write.
 struct MetadataStore: Sendable {
     /// `MLCM`, `MLED`, `MLAC`.
     private static let clusterMagic: UInt32 = 0x4D4C_434D
@@ -21,10 +21,10 @@ struct MetadataStore: Sendable {
     let disk: any Disk
     let directory: String
 
-    /// What a node knew when it stopped.
+    /// The state loaded from disk.
     struct Saved: Sendable {
         var metadata: ClusterMetadata
-        /// Those that led to it since the snapshot, ascending.
+        /// The edits since the snapshot, in order.
         var edits: [MetadataEdit]
         var acceptor: EpochAcceptor
     }
@@ -53,7 +53,7 @@ struct MetadataStore: Sendable {
         var edits: [MetadataEdit] = []
         for epoch in try await savedEpochs() {
             let record: DurableRecord = edit(epoch)
-            // What the snapshot holds was to be removed when the node stopped.
+            // The snapshot includes this edit. The node stopped before it could remove the file.
             if epoch <= metadata.epoch { continue }
             guard epoch == metadata.epoch + 1, let bytes = try await record.load() else {
                 throw .damaged(path: edit(metadata.epoch + 1).path, reason: "It is missing")
@@ -70,11 +70,10 @@ struct MetadataStore: Sendable {
         return Saved(metadata: metadata, edits: edits, acceptor: acceptor)
     }
 
-    /// Where the value is kept, for people.
+    /// The path of the snapshot, for error messages.
     var clusterPath: String { cluster.path }
 
-    /// Forgets what led on from the last value that was kept as a whole, and what was promised: another cluster's value
-    /// takes its place next.
+    /// Removes the acceptor state and the edits since the snapshot, before another cluster's snapshot replaces it.
     func forgetChanges() async throws(MetadataError) {
         do throws(DiskError) {
             try await acceptor.remove()
@@ -88,7 +87,7 @@ struct MetadataStore: Sendable {
         try await self.edit(edit.epoch).store(MetadataCodec.encode(edit))
     }
 
-    /// Keeps a whole value and removes the edits that led to it.
+    /// Stores a snapshot and removes the edits that it includes.
     func save(_ metadata: ClusterMetadata) async throws(MetadataError) {
         try await cluster.store(MetadataCodec.encode(metadata))
         for epoch in try await savedEpochs() where epoch <= metadata.epoch {
@@ -122,7 +121,7 @@ struct MetadataStore: Sendable {
         }
     }
 
-    /// The epochs of the files of edits, ascending.
+    /// Returns the epochs of the edit files, sorted.
     private func savedEpochs() async throws(MetadataError) -> [UInt64] {
         do throws(DiskError) {
             let names: [String] = try await disk.list(directory)
@@ -147,7 +146,7 @@ struct MetadataStore: Sendable {
 }
 
 extension ClusterMetadata {
-    /// What a node that does not run has kept in its folder of metadata; nil when it has never belonged to a cluster.
+    /// Loads the metadata of a stopped node from its directory. Returns nil if it has never belonged to a cluster.
     package static func kept(in directory: String, on disk: any Disk) async throws(MetadataError) -> ClusterMetadata? {
         try await MetadataStore(disk: disk, directory: directory).load()?.metadata
     }

@@ -1,13 +1,13 @@
 import DataModel
 
-/// The ranges that were handed to nodes which had not streamed them.
+/// The ranges that were handed over to nodes that had not streamed them.
 ///
-/// A forced change, and the change of a dead node, do not wait for a node that is down, and a change without data waits for
-/// nobody. A dead node whose change is aborted gets ranges back in the same state. The node marks these ranges as
+/// A forced change, and the change of a dead node, do not wait for nodes that are down. A change without data waits for
+/// no node. A dead node whose change is aborted gets ranges back in the same state. The node marks these ranges as
 /// incomplete in its own storage and then removes its entries here.
 ///
-/// The missed ranges that are new to a node are also among its unconfirmed ones (`RetainedRanges`): what it holds of them
-/// is from an earlier ownership.
+/// Missed ranges that are new to a node are also among its unconfirmed ones (`RetainedRanges`), because any data that
+/// it has in them is from an earlier ownership.
 package struct MissedRanges: Hashable, Sendable {
     package private(set) var entries: [RetainedRanges.Key: RangeSet] = [:]
 
@@ -18,7 +18,7 @@ package struct MissedRanges: Hashable, Sendable {
         set { entries[RetainedRanges.Key(keyspace: keyspace, node: node)] = newValue.isEmpty ? nil : newValue }
     }
 
-    /// What one node has missed, by keyspace.
+    /// Returns the ranges that a node has missed, by keyspace.
     package func of(_ node: NodeID) -> [String: RangeSet] {
         var found: [String: RangeSet] = [:]
         for (key, ranges) in entries where key.node == node { found[key.keyspace] = ranges }
@@ -31,14 +31,14 @@ package struct MissedRanges: Hashable, Sendable {
 }
 
 extension ClusterMetadata {
-    /// Those of some keyspaces that users have made and that have tables.
+    /// Returns those of `keyspaces` that are user keyspaces and have tables.
     package func keyspacesWithData(among keyspaces: [String]) -> [String] {
         keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0) && schema.keyspace($0)?.tables.isEmpty == false }
     }
 
-    /// Records what the dead node of a change that is given up has missed: the ranges that were handed to its successors.
+    /// Records what the dead node of an aborted change has missed: the ranges that were handed over to its successors.
     ///
-    /// - Parameter before: the metadata in which the change is under way.
+    /// - Parameter before: the metadata in which the change is in progress.
     mutating func noteMissedByDeadNode(of change: RingChange, in before: ClusterMetadata) {
         guard let dead = change.dead else { return }
         let topology = Topology(before, local: .none)
@@ -50,10 +50,10 @@ extension ClusterMetadata {
         }
     }
 
-    /// Records that a change hands ranges over without streaming them. A range is left out if none of its replicas stays:
-    /// all would be incomplete, and `rebuild` brings them what the former ones have retained.
+    /// Records that a change hands ranges over without streaming them. A range is omitted if it keeps none of its
+    /// replicas: all new ones would be incomplete, and `rebuild` brings them what the former ones have retained.
     ///
-    /// - Parameter before: the metadata in which the change is under way.
+    /// - Parameter before: the metadata in which the change is in progress.
     package mutating func noteUnstreamed(_ ranges: RangeSet, of change: RingChange, in before: ClusterMetadata) {
         let topology = Topology(before, local: .none)
         for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
@@ -84,14 +84,14 @@ extension ClusterMetadata {
         guard formats >= .replicationChanges else { return }
         for keyspace in keyspacesWithData(among: keyspaces) {
             var entry: RetainedRanges.Entry = retained[keyspace, node]
-            // Rows that it never streamed away may be nowhere else.
+            // Rows that the node never streamed away may exist nowhere else.
             entry.unconfirmed = entry.unconfirmed.union(ranges).subtracting(entry.unstreamed.intersection(ranges))
             retained[keyspace, node] = entry
             missed[keyspace, node] = missed[keyspace, node].union(ranges)
         }
     }
 
-    /// The missed ranges of a keyspace that are new to a node.
+    /// Returns the missed ranges of a keyspace that are new to a node.
     package func gainedRanges(of keyspace: String, by node: NodeID) -> RangeSet {
         missed[keyspace, node].intersection(retained[keyspace, node].unconfirmed)
     }

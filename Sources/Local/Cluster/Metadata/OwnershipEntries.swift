@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// The metadata entries of formats 5 that say where data is, beyond the tokens and the schema.
+/// The metadata entries, since format 5, that record data ownership beyond the tokens and the schema.
 ///
 ///     replication/KEYSPACE       the former replication map: count, then each key and value
 ///     retained/KEYSPACE/ID       node 16 │ unstreamed ranges │ unconfirmed ranges
@@ -37,7 +37,7 @@ struct OwnershipEntries {
         return entries
     }
 
-    /// Reads an entry; returns false when it is of another kind.
+    /// Adds an entry. Returns false if it is not an ownership entry.
     mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
         let span: RawSpan = value.span.bytes
         var reader = ByteReader(span)

@@ -12,11 +12,11 @@ package struct RetainedRanges: Hashable, Sendable {
     }
 
     package struct Entry: Hashable, Sendable {
-        /// The new owners may have nothing of these. Only `nodetool cleanup --force` deletes them.
+        /// Ranges of which the new owners may have no data. Only `nodetool cleanup --force` deletes them.
         package var unstreamed = RangeSet()
-        /// The new owners got these from other replicas, while this one was down, or before there were records.
+        /// Ranges that the new owners got from other replicas while this one was down, or before this was recorded.
         /// `nodetool cleanup` deletes them, and so does the node before it owns them again. If it gains them without
-        /// streaming while it is down, it does so when it starts (`MissedRanges`).
+        /// streaming while it is down, it deletes them at startup (`MissedRanges`).
         package var unconfirmed = RangeSet()
 
         package static let none = Entry()
@@ -86,7 +86,7 @@ extension ClusterMetadata {
             if schema.keyspaces[keyspace]?.tables.isEmpty != false { continue }
             for (node, ranges) in moved where member(node)?.state != .left {
                 var entry: RetainedRanges.Entry = retained[keyspace, node]
-                // A node that has not heard of a gain has only stale rows of it.
+                // A node that has not yet learned that it gained a range has only stale rows in it.
                 let gained: RangeSet = gainedRanges(of: keyspace, by: node)
                 // Streams from the other replicas do not carry rows that only the bypassed node has.
                 let skipped: RangeSet = RangeSet(unconfirmed[node] ?? [])
@@ -104,8 +104,8 @@ extension ClusterMetadata {
         }
     }
 
-    /// Has a former owner keep ranges until an operator cleans up. The writes that it missed there no longer matter, and a
-    /// range that stayed listed as missed would count as gained and be discarded.
+    /// Makes a former owner keep ranges until an operator runs cleanup. The writes that it missed there no longer
+    /// matter, and a range that stayed listed as missed would count as gained and be discarded.
     package mutating func retainUnconfirmed(_ ranges: RangeSet, of keyspace: String, by node: NodeID) {
         var entry: RetainedRanges.Entry = retained[keyspace, node]
         missed[keyspace, node] = missed[keyspace, node].subtracting(ranges.subtracting(entry.unconfirmed))
@@ -114,10 +114,11 @@ extension ClusterMetadata {
         retained[keyspace, node] = entry
     }
 
-    /// Has successors retain the ranges that an abort takes from them, where they may hold rows that nobody else has: writes
-    /// that they acknowledged in place of a dead node, or all rows of an only replica that the abort does not wait for.
+    /// Makes successors retain the ranges that an abort takes from them, if they may hold rows that no other node has:
+    /// writes that they acknowledged in place of a dead node, or all rows of a sole replica that the abort does not
+    /// wait for.
     ///
-    /// - Parameter before: the metadata in which the change is under way.
+    /// - Parameter before: the metadata in which the change is in progress.
     mutating func retain(givenBackBy change: RingChange, in before: ClusterMetadata) {
         guard formats >= .replicationChanges else { return }
         let topology: Topology = Topology(before, local: .none)
@@ -130,7 +131,7 @@ extension ClusterMetadata {
             for (node, ranges) in given {
                 let handedOver: RangeSet = RangeSet(ranges).intersection(change.handedOver)
                 for keyspace in keyspacesWithData(among: keyspaces) {
-                    // A node that has not heard of a gain has only stale rows of it.
+                    // A node that has not yet learned that it gained a range has only stale rows in it.
                     let kept: RangeSet = handedOver.subtracting(gainedRanges(of: keyspace, by: node))
                     retained[keyspace, node].unstreamed = retained[keyspace, node].unstreamed.union(kept)
                 }
@@ -138,8 +139,8 @@ extension ClusterMetadata {
         }
     }
 
-    /// Has all nodes retain what they hold: earlier formats do not record how ranges changed their owners.
-    /// Nor was anybody asked to clear ranges for the changes that are under way.
+    /// Makes all nodes retain their data, because earlier formats do not record how ranges changed owners. Under those
+    /// formats, no node was asked to clear ranges for the changes in progress either.
     mutating func retainEverything() {
         for var change in changes where change.memberState != .joining {
             change.uncleared = members.filter { $0.state != .left }.map(\.id)

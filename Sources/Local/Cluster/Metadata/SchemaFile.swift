@@ -2,10 +2,10 @@ package import DataModel
 package import Environment
 internal import Primitives
 
-/// Keeps the schema over restarts: what `save` returned for is what `load` finds.
+/// Persists the schema across restarts. Once `save` has returned, `load` finds that schema.
 ///
-/// Owned by whoever applies changes of the schema. One change is saved at a time; the caller keeps the order, since
-/// only it knows which schema follows which.
+/// Owned by the component that applies schema changes. The caller must serialize the saves, because only it knows their
+/// order.
 package actor SchemaFile {
     private static let fileName = "schema"
     /// `MLSC`.
@@ -14,13 +14,13 @@ package actor SchemaFile {
     private let record: DurableRecord
     private var isSaving = false
 
-    /// - Parameter directory: where the file is kept; made when it does not exist.
+    /// - Parameter directory: the directory of the file. It is created if necessary.
     package init(disk: any Disk, directory: String) {
         self.record = DurableRecord(
             disk: disk, directory: directory, name: SchemaFile.fileName, magic: SchemaFile.magic)
     }
 
-    /// The schema that was saved last; nil on the first start.
+    /// Returns the last saved schema, or nil at the first start.
     package func load() async throws(MetadataError) -> Schema? {
         guard let payload = try await record.load() else { return nil }
         do throws(DecodingError) {
@@ -30,7 +30,7 @@ package actor SchemaFile {
         }
     }
 
-    /// Makes a schema durable. When this throws, the one before it is still there.
+    /// Makes a schema durable. If this throws, the previous schema is still there.
     package func save(_ schema: Schema) async throws(MetadataError) {
         require(!isSaving, "one change of the schema is saved at a time")
         isSaving = true

@@ -1,12 +1,12 @@
 /// The rules for the names of keyspaces, tables and indexes.
 package enum SchemaNames {
-    /// The keyspaces of which each node has its own.
+    /// The keyspaces that are local to each node.
     package static let localKeyspaces: Set<String> = [
         "system", "system_schema", "system_virtual_schema", "system_views",
     ]
-    /// The longest name of a keyspace.
+    /// The maximum length of a keyspace name.
     package static let maximumNameLength: Int = 48
-    /// The longest name of a table: what a folder's name may have, without the table's id in it.
+    /// The maximum length of a table name: the limit for a directory name, less the table ID that it includes.
     package static let maximumTableNameLength: Int = 222
 
     package static func isValidName(_ name: String, upTo maximum: Int = maximumNameLength) -> Bool {
@@ -21,7 +21,7 @@ package enum SchemaNames {
         }
     }
 
-    /// The name that an index gets whose statement gives none.
+    /// Returns an unused name for an index whose statement does not name it.
     package static func freeName(_ wanted: String, _ taken: Set<String>) -> String {
         let plain: String = String(
             wanted.filter { $0.isASCII && ($0.isLetter || $0.isNumber) || $0 == "_" })

@@ -1,10 +1,10 @@
 package import Environment
 
-/// Where other nodes may be, as the name server gives it now.
+/// The seed addresses, as DNS currently resolves them.
 package struct SeedAddresses: Equatable, Sendable {
-    /// All addresses of all names.
+    /// The addresses of all seeds that resolve.
     package var addresses: [SocketAddress]
-    /// Names that have no address now.
+    /// The host names that do not resolve.
     package var unknownNames: [String]
 
     package init(_ addresses: [SocketAddress], unknownNames: [String] = []) {
@@ -14,13 +14,12 @@ package struct SeedAddresses: Equatable, Sendable {
 }
 
 extension ClusterMetadata {
-    /// Whether nothing is lost with this cluster: one node has founded it, and nobody has made a keyspace.
+    /// Whether discarding this cluster loses nothing: it has a single node and no user keyspaces.
     package var isUnused: Bool {
         members.count == 1 && changes.isEmpty && !hasUserKeyspaces
     }
 
-    /// Whether the only node of this cluster is to join another one instead. Of two that are unused, the one with the
-    /// larger id gives way.
+    /// Whether the only node of this cluster should join `other` instead. If both are unused, the larger ID yields.
     package func givesWay(to other: ClusterMetadata) -> Bool {
         guard isUnused, clusterName == other.clusterName, clusterID != other.clusterID else { return false }
         return !other.isUnused || NodeID(other.clusterID) < NodeID(clusterID)

@@ -1,12 +1,10 @@
-/// Which members decide about the next change: few, so that a decision needs few answers, and apart from each other,
-/// so that no single rack or data centre takes the majority away.
+/// Chooses the members that vote on metadata changes. They are few, so that a decision needs few responses, and spread
+/// out, so that losing one rack or datacenter does not lose the majority.
 package enum VoterChoice {
-    /// The most voters that there are.
     package static let maximumCount = 5
 
-    /// How many voters a cluster of so many normal members has. Always odd: a fourth voter would have to be waited for
-    /// and would not make up for one more failure. Two members have one voter, so that at least its death is the only
-    /// one that matters.
+    /// Returns the number of voters for `count` normal members. It is odd, because a fourth voter would enlarge the
+    /// majority without tolerating another failure. Two members have one voter, so only that node's failure matters.
     package static func count(forMembers count: Int) -> Int {
         switch count {
         case ...2: min(1, count)
@@ -15,10 +13,10 @@ package enum VoterChoice {
         }
     }
 
-    /// The voters that these members should have, ascending.
+    /// Returns the voters that these members should have, sorted.
     ///
-    /// One by one, the member is chosen whose data centre has the fewest voters so far, then whose rack has; of those
-    /// alike, who votes already stays.
+    /// Each step picks the member whose datacenter has the fewest voters so far, then whose rack has the fewest. Ties
+    /// go to current voters.
     ///
     /// - Parameter keepsMajority: whether an odd seat goes to the datacenter that has more of the present voters.
     package static func voters(for members: [Member], present: [NodeID], keepsMajority: Bool = false) -> [NodeID] {
@@ -49,10 +47,10 @@ package enum VoterChoice {
 }
 
 extension ClusterMetadata {
-    /// The voters that the members should have now. A cluster none of whose members is normal keeps those it has.
+    /// The voters that the cluster should have now. A cluster without normal members keeps its current voters.
     package var chosenVoters: [NodeID] { chosenVoters(preferring: voters) }
 
-    /// - Parameter present: the voters that are to stay where there is a choice.
+    /// - Parameter present: the voters to keep if there is a choice.
     package func chosenVoters(preferring present: [NodeID]) -> [NodeID] {
         // All nodes have to agree on the choice, and earlier releases know only the rule without `keepsMajority`.
         let chosen: [NodeID] = VoterChoice.voters(

@@ -1,12 +1,12 @@
 public import DataModel
 
-/// Which nodes hold which tokens: one replication strategy on one set of members.
+/// The replicas of every token, for one replication strategy and one set of members.
 ///
-/// Made by `Topology` and immutable. Whoever holds one across a change of the members sees the old placement.
+/// Immutable, and created by `Topology`. A caller that holds one across a membership change sees the old placement.
 public final class Placement: Sendable {
-    /// Where ranges end, ascending; range *i* starts where range *i − 1* ends, and the first where the last does.
+    /// The end tokens of the ranges, sorted. Range *i* starts at the end of range *i − 1*, and the first range wraps.
     public let ends: [Token]
-    /// For each range, who holds it.
+    /// The replicas of each range.
     @usableFromInline let sets: [ReplicaSet]
 
     package let strategy: ReplicationStrategy
@@ -17,9 +17,9 @@ public final class Placement: Sendable {
         self.sets = sets
     }
 
-    /// Who holds a token.
+    /// Returns the replicas of a token.
     ///
-    /// Hot: once per request. A binary search; nothing is allocated.
+    /// Hot: once per request. A binary search without allocation.
     @inlinable
     public func replicas(of token: Token) -> ReplicaSet {
         var low = 0
@@ -31,7 +31,7 @@ public final class Placement: Sendable {
         return sets[low == ends.count ? 0 : low]
     }
 
-    /// The ranges of the ring in ascending order of their ends; the first one wraps.
+    /// The ranges of the ring, sorted by end token. The first one wraps.
     public var ranges: [PlacedRange] {
         ends.indices.map { index in
             let start: Token = ends[index == 0 ? ends.count - 1 : index - 1]
@@ -39,8 +39,8 @@ public final class Placement: Sendable {
         }
     }
 
-    /// The ranges in the order in which a scan reads them, from the smallest token to the largest: none wraps, and
-    /// neighbours with the same replicas are one.
+    /// The ranges in scan order, from the smallest token to the largest. None wraps, and adjacent ranges with the same
+    /// replicas are merged.
     public var scanRanges: [PlacedRange] {
         var scanned: [PlacedRange] = []
         func append(_ end: Token, _ set: ReplicaSet) {
@@ -56,18 +56,17 @@ public final class Placement: Sendable {
         return scanned
     }
 
-    /// All sets, each once.
     public var distinctSets: [ReplicaSet] {
         var seen: Set<ObjectIdentifier> = []
         return sets.filter { seen.insert(ObjectIdentifier($0)).inserted }
     }
 
-    /// The ranges that a node holds, or will hold when `isPending`.
+    /// Returns the ranges of which a node is a natural replica or, with `isPending`, a pending replica.
     package func ranges(of node: NodeID, pending isPending: Bool = false) -> [RingRange] {
         ranges.filter { ($0.isHeld(by: node, pending: isPending)) }.map(\.range)
     }
 
-    /// The part of the data that each node holds, from 0 to 1: what `nodetool status` calls its effective ownership.
+    /// The fraction of the data that each node holds: the effective ownership in `nodetool status`.
     package var shares: [NodeID: Double] {
         var shares: [NodeID: Double] = [:]
         for placed in ranges {

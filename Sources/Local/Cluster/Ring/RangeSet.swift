@@ -1,10 +1,10 @@
 package import DataModel
 
-/// A set of tokens: ranges that do not wrap, ascending, none touching the next.
+/// A set of tokens, stored as sorted ranges that neither wrap nor touch.
 ///
-/// Two values with the same tokens are equal. `Token.minimum` is no key's token and in no set.
+/// Two values with the same tokens are equal. `Token.minimum` belongs to no key and is in no set.
 package struct RangeSet: Hashable, Sendable, CustomStringConvertible {
-    /// The ordinals after `low` up to and with `high`; never empty.
+    /// The ordinals in `(low, high]`. Never empty.
     private struct Interval: Hashable, Sendable {
         var low: UInt64
         var high: UInt64
@@ -16,7 +16,7 @@ package struct RangeSet: Hashable, Sendable, CustomStringConvertible {
 
     package init() {}
 
-    /// The tokens of some ranges, which may wrap and overlap.
+    /// Creates the union of ranges, which may wrap and overlap.
     package init(_ ranges: some Sequence<RingRange>) {
         self.intervals = RangeSet.joined(ranges.flatMap(RangeSet.intervals))
     }
@@ -42,10 +42,9 @@ package struct RangeSet: Hashable, Sendable, CustomStringConvertible {
 
     package var isEmpty: Bool { intervals.isEmpty }
 
-    /// How many ranges it takes to write it down.
     package var count: Int { intervals.count }
 
-    /// The same tokens as ranges, ascending; one that goes on through the last token ends at `Token.minimum`.
+    /// The sorted ranges. A range that includes the last token ends at `Token.minimum`.
     package var ranges: [RingRange] {
         intervals.map { interval in
             RingRange(
@@ -54,7 +53,7 @@ package struct RangeSet: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// The part of the ring that it is, from 0 to 1.
+    /// The fraction of the ring that the set covers, from 0 to 1.
     package var share: Double {
         intervals.reduce(0) { $0 + Double($1.high - $1.low) * 0x1p-64 }
     }
@@ -69,7 +68,6 @@ package struct RangeSet: Hashable, Sendable, CustomStringConvertible {
         return low < intervals.count && intervals[low].low < token.ordinal
     }
 
-    /// Whether every token of `other` is in it.
     package func contains(_ other: RangeSet) -> Bool { other.subtracting(self).isEmpty }
 
     package mutating func insert(_ range: RingRange) {

@@ -1,40 +1,39 @@
 import DataModel
 import Primitives
 
-/// The nodes that hold the partitions of a range.
+/// The replicas of a token range.
 ///
 /// Ranges with the same nodes in the same order share one object, which makes it cheap to hold and to compare by
-/// identity. A *position* counts the natural replicas first, then the pending ones; it is what quorums use to remember
-/// who has answered.
+/// identity. A *position* indexes the natural replicas first, then the pending ones. Quorums use positions to track
+/// which replicas have responded.
 public final class ReplicaSet: Sendable {
-    /// Those that own the range, in the order of the ring: the first is the range's primary replica.
+    /// The replicas that own the range, in ring order. The first is the primary replica.
     public let natural: [NodeID]
-    /// Those that will own the range once nodes that are joining or leaving have done so, or have owned it until now.
-    /// They get every write, and writes wait for them on top of what the consistency level asks for. They answer reads
-    /// only where `isHandedOver`.
+    /// The future owners of the range during a ring change, or its former owners after the handover. They receive every
+    /// write, and writes wait for them in addition to the consistency level. They serve reads only if `isHandedOver`.
     public let pending: [NodeID]
-    /// Whether the pending ones are those that owned the range until now: reads of more than one replica wait for them
-    /// too, so that what was read before is seen, though nobody was told that it is stored.
+    /// Whether the pending replicas are the former owners. Reads of more than one replica then wait for them too, so
+    /// that a value that was read before stays visible even if its write was never acknowledged.
     public let isHandedOver: Bool
-    /// How many of both are in each data centre that has any, ascending by name.
+    /// The replica counts of each datacenter that has replicas, sorted by name.
     public let counts: [ReplicaCount]
-    /// How many of both are in the data centre of this node.
+    /// The replica counts of the local datacenter.
     public let local: ReplicaCount
-    /// For every position: the index in `counts` of its data centre.
+    /// For each position, the index of its datacenter in `counts`.
     public let countIndexes: [Int]
-    /// For every position: whether it is in the data centre of this node.
+    /// For each position, whether it is in the local datacenter.
     public let isLocal: [Bool]
-    /// The same on all nodes for the same natural and the same pending replicas, in whatever order, and for others
-    /// another one; never 0.
+    /// A hash of the natural and the pending replicas. It is independent of their order, equal on all nodes, and never
+    /// 0.
     package let fingerprint: UInt64
-    /// What chose the nodes.
+    /// The strategy that chose the replicas.
     package let strategy: ReplicationStrategy
-    /// The keyspace whose placement this is part of; nil in a placement that was asked for by strategy alone.
+    /// The keyspace that this placement is for, or nil if it was requested by strategy alone.
     package let keyspace: String?
     /// The keyspace's other replication while it changes: the new one before the handover, the old one after it.
     package let transition: Transition?
 
-    /// Whether a dead node is left out that owns the range again if its removal or replacement is aborted.
+    /// Whether the set omits a dead node that will own the range again if its removal or replacement is aborted.
     package let omitsDead: Bool
 
     /// Whether the replicas are not changing.
@@ -51,7 +50,7 @@ public final class ReplicaSet: Sendable {
         }
     }
 
-    /// - Parameter datacenters: for every position, its data centre.
+    /// - Parameter datacenters: the datacenter of each position.
     package init(
         natural: [NodeID], pending: [NodeID], datacenters: [String], localDatacenter: String,
         strategy: ReplicationStrategy = .everywhere, isHandedOver: Bool = false, keyspace: String? = nil,
@@ -93,16 +92,14 @@ public final class ReplicaSet: Sendable {
         return max(1, UInt64(bitPattern: Token(ofKey: writer.span).value))
     }
 
-    /// Natural and pending replicas together.
     @inlinable public var count: Int { natural.count &+ pending.count }
 
-    /// The node at a position.
     @inlinable
     public func node(at position: Int) -> NodeID {
         position < natural.count ? natural[position] : pending[position &- natural.count]
     }
 
-    /// Where a node stands; nil when it is none of the replicas. Hot: once per answer, over a handful of nodes.
+    /// Returns a node's position, or nil if it is not a replica. Hot: once per response, over a handful of nodes.
     @inlinable
     public func position(of node: NodeID) -> Int? {
         for index in natural.indices where natural[index] == node { return index }
@@ -113,24 +110,22 @@ public final class ReplicaSet: Sendable {
     @inlinable
     public func contains(_ node: NodeID) -> Bool { position(of: node) != nil }
 
-    /// Whether a node owns the range and may answer reads.
+    /// Whether a node owns the range and may serve reads.
     @inlinable
     public func containsNatural(_ node: NodeID) -> Bool {
         for index in natural.indices where natural[index] == node { return true }
         return false
     }
 
-    /// How many replicas a data centre has.
     public func count(in datacenter: String) -> ReplicaCount {
         for count in counts where count.datacenter == datacenter { return count }
         return ReplicaCount(datacenter: datacenter, natural: 0, pending: 0)
     }
 
-    /// The data centre of the node at a position.
     public func datacenter(at position: Int) -> String { counts[countIndexes[position]].datacenter }
 }
 
-/// How many replicas of a range one data centre has.
+/// The number of replicas of a range in one datacenter.
 public struct ReplicaCount: Hashable, Sendable {
     public let datacenter: String
     public internal(set) var natural: Int

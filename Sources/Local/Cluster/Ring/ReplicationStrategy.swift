@@ -1,12 +1,12 @@
-/// How many copies of a keyspace there are, and on which nodes.
+/// How many replicas a keyspace has, and how they are placed.
 package enum ReplicationStrategy: Hashable, Sendable {
-    /// The next `factor` nodes on the ring, wherever they stand.
+    /// The next `factor` nodes on the ring, regardless of datacenter and rack.
     case simple(factor: Int)
-    /// So many copies in each data centre, on as many racks as there are; ascending by name, without zeros.
+    /// A replication factor per datacenter, spread over its racks. Sorted by name, without zero factors.
     case networkTopology([DatacenterFactor])
     /// Every node that owns tokens.
     case everywhere
-    /// Each node its own.
+    /// Each node stores only its own data.
     case local
 
     package struct DatacenterFactor: Hashable, Sendable {
@@ -19,19 +19,19 @@ package enum ReplicationStrategy: Hashable, Sendable {
         }
     }
 
-    /// The largest replication factor that is read. More copies than nodes mean a copy on every node, so that nothing
-    /// is lost by refusing what no cluster can reach.
+    /// The maximum replication factor. A factor above the node count just means a replica on every node, so rejecting a
+    /// factor that no cluster can reach loses nothing.
     package static let maximumFactor = 65_535
 
     private static let package = "org.apache.cassandra.locator."
     private static let factorKey = "replication_factor"
 
-    /// Reads the replication map of a keyspace.
+    /// Parses the replication map of a keyspace.
     ///
     /// - Parameters:
-    ///   - replication: `class`, in full or without its Java package, and the options of the strategy.
-    ///   - datacenters: those that `replication_factor` stands for in a `NetworkTopologyStrategy`, where they have no
-    ///     factor of their own.
+    ///   - replication: `class`, with or without its Java package, and the options of the strategy.
+    ///   - datacenters: the datacenters to which `replication_factor` applies in a `NetworkTopologyStrategy`, unless
+    ///     they have their own factor.
     package init(_ replication: [String: String], datacenters: [String] = []) throws(ReplicationError) {
         guard let given = replication["class"] else { throw .missingClass }
         let name: Substring =
@@ -75,7 +75,7 @@ package enum ReplicationStrategy: Hashable, Sendable {
         }
     }
 
-    /// A number, or the full copies of the form `full/transient`.
+    /// Parses a number, or the count of full replicas in the form `full/transient`.
     private static func factor(_ text: String) throws(ReplicationError) -> Int {
         let digits: Substring = text.prefix { $0 != "/" }
         guard let number = Int(digits) else { throw .invalidFactor(text) }
@@ -83,7 +83,7 @@ package enum ReplicationStrategy: Hashable, Sendable {
         return number
     }
 
-    /// Copies of a partition in all data centres together; nil where the number of nodes decides.
+    /// The replication factor summed over all datacenters, or nil if it depends on the number of nodes.
     package var totalFactor: Int? {
         switch self {
         case .simple(let factor): factor
@@ -93,14 +93,14 @@ package enum ReplicationStrategy: Hashable, Sendable {
         }
     }
 
-    /// Copies of a partition in one data centre; nil for strategies that know no data centres.
+    /// Returns the replication factor in a datacenter, or nil if the strategy ignores datacenters.
     package func factor(in datacenter: String) -> Int? {
         guard case .networkTopology(let factors) = self else { return nil }
         return factors.first { $0.datacenter == datacenter }?.factor ?? 0
     }
 }
 
-/// Why a replication map says nothing.
+/// Why a replication map is invalid.
 package enum ReplicationError: Error, Equatable, Sendable, CustomStringConvertible {
     case missingClass
     case unknownClass(String)

@@ -1,60 +1,59 @@
 package import DataModel
 package import Primitives
 
-/// One change of the ring on its way: whose tokens change, who brings it to its end, and how far it has come.
+/// A ring change in progress: whose tokens change, which node drives it, and how far it has come.
 ///
-/// It is part of the cluster's metadata from its beginning to its end, so every node knows it, it survives every node,
-/// and whoever drives it may be another one later. For each token whose replicas it changes there are three steps:
+/// It is part of the cluster metadata from start to finish, so every node knows it, it survives any node's failure, and
+/// another node can take over as driver. Each token whose replicas change goes through three steps:
 ///
-///     start         the replicas of before own the token; those that come get every write too
-///     handed over   the replicas of after own it; those that go still get every write, and reads of more than one
-///                   replica ask them too
-///     ended         the replicas of after alone
+///     start         the old replicas own the token; the new ones also receive every write
+///     handed over   the new replicas own it; the old ones still receive every write, and reads of more than one
+///                   replica query them too
+///     ended         only the new replicas
 ///
-/// Majorities of neighbouring steps always meet, those of steps further apart need not: nobody may work by a step while
-/// others already work by the one after the next.
+/// Quorums of adjacent steps always intersect, but quorums two steps apart may not. No node may therefore still use a
+/// step while another node already uses the step after the next.
 package struct RingChange: Hashable, Sendable {
     package enum Kind: UInt8, Sendable, CaseIterable {
-        /// A new node comes.
+        /// A new node bootstraps.
         case join = 1
-        /// A new node takes the place of a dead one.
+        /// A new node replaces a dead one.
         case replace = 2
-        /// A node goes, and hands over what it has.
+        /// A node is decommissioned and streams its data away.
         case leave = 3
-        /// A dead node is taken out.
+        /// A dead node is removed.
         case remove = 4
-        /// A node takes other tokens.
+        /// A node moves to other tokens.
         case move = 5
-        /// A keyspace takes another replication. No node's tokens change.
+        /// The replication of a keyspace changes. No tokens change.
         case replication = 6
     }
 
     package var id: UUID
     package var kind: Kind
-    /// The node whose tokens change; `.none` for `.replication`.
+    /// The node whose tokens change, or `.none` for `.replication`.
     package var node: NodeID
-    /// The keyspace and its replication afterwards, for `.replication`.
+    /// The keyspace and its new replication, for `.replication`.
     package var target: KeyspaceReplication?
-    /// Its tokens afterwards, ascending; none when it goes.
+    /// The node's new tokens, sorted. Empty if it leaves the ring.
     package var tokens: [Token]
-    /// The dead node whose place it takes, for `.replace`.
+    /// The dead node that is replaced, for `.replace`.
     package var replaced: NodeID?
-    /// Who brings the change to its end.
+    /// The node that drives the change to completion.
     package var driver: NodeID
-    /// The tokens that those who come own already.
+    /// The ranges that the new replicas already own.
     package var handedOver = RangeSet()
-    /// The epochs in which it began and in which it last took a step.
+    /// The epochs of the start and of the latest step.
     package var beganEpoch: UInt64
     package var stepEpoch: UInt64
-    /// Whether it is being taken back.
     package var isAborting = false
-    /// Whether it takes the data that is there where too few of those are up that have it.
+    /// Whether the change proceeds with the available data when too few source replicas are up.
     package var isForced = false
-    /// Whether nobody fetches anything: who comes to own tokens has them without data.
+    /// Whether streaming is skipped, so that the new replicas own their ranges without the data.
     package var isWithoutData = false
     /// The nodes that gain ranges and have not cleared them yet, so they may still hold rows of an earlier ownership.
     package var uncleared: [NodeID] = []
-    /// The members that were down when it began or was last forced, ascending. Nil before formats 11.
+    /// The members that were down when the change started or was last forced, sorted. Nil before format 11.
     package var absent: [NodeID]?
 
     package init(
@@ -71,7 +70,7 @@ package struct RingChange: Hashable, Sendable {
         self.stepEpoch = beganEpoch
     }
 
-    /// The node that is dead for good if the change succeeds: it answers nothing any more, and nobody waits for it.
+    /// The node that is permanently dead if the change succeeds. It serves no requests, and no node waits for it.
     package var dead: NodeID? {
         switch kind {
         case .replace: replaced
@@ -80,11 +79,11 @@ package struct RingChange: Hashable, Sendable {
         }
     }
 
-    /// Whether forcing it, or removing a dead datacenter, lets it go on without a node's rows. The operator has not
-    /// agreed to that for a node that went down later, which may only be restarting.
+    /// Whether a forced change, or the removal of a dead datacenter, may proceed without a node's rows. The operator
+    /// has not agreed to that for a node that went down later, which may only be restarting.
     package func maySkip(_ node: NodeID) -> Bool { absent?.contains(node) ?? true }
 
-    /// The state of the node while the change is under way.
+    /// The state of the node while the change is in progress.
     package var memberState: MemberState {
         switch kind {
         case .join, .replace: .joining
@@ -95,7 +94,7 @@ package struct RingChange: Hashable, Sendable {
     }
 }
 
-/// The binary form of a change of the ring.
+/// The binary encoding of a ring change.
 ///
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
@@ -103,7 +102,7 @@ package struct RingChange: Hashable, Sendable {
 ///            16 the absent nodes follow in the same form
 ///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
-    /// Far more than any ring is cut into.
+    /// Far more ranges than any ring has.
     static let maximumRangeCount = 1 << 18
 
     static func encode(_ change: RingChange) -> [UInt8] {
@@ -188,7 +187,7 @@ enum RingChangeCodec {
 }
 
 extension ByteWriter {
-    /// The ranges of a set: a count, then where each starts and ends.
+    /// Writes a range set: a count, then the start and end token of each range.
     package mutating func write(_ set: RangeSet) {
         let ranges: [RingRange] = set.ranges
         writeLength(ranges.count)
@@ -200,7 +199,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// What `write(_: RangeSet)` wrote, of at most `limit` ranges.
+    /// Reads a range set of at most `limit` ranges.
     package mutating func readRangeSet(limit: Int) throws(DecodingError) -> RangeSet {
         let count: Int = try readCount(ofAtLeast: 16, limit: limit)
         var ranges: [RingRange] = []

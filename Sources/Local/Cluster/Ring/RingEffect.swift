@@ -1,22 +1,22 @@
 import DataModel
 import Primitives
 
-/// What one change does to a ring, in the numbers of one topology.
+/// The effect of one change on the ring, with nodes given as indexes into a topology's members.
 struct RingEffect: Sendable {
-    /// The change; nil for a member that is joining or leaving without one.
+    /// The change, or nil for a member that is joining or leaving without one.
     let change: UUID?
-    /// The number of the node whose tokens change, and its tokens afterwards.
+    /// The index of the node whose tokens change, and its new tokens.
     let node: Int
     let tokens: [Token]
-    /// The number of the node that it replaces.
+    /// The index of the replaced node.
     let replaced: Int?
-    /// The number of the node that is dead for good.
+    /// The index of the permanently dead node.
     let dead: Int?
     let handedOver: RangeSet
 
-    /// What is under way among members: the changes, and members that join or leave without one.
+    /// Returns the effects of the changes in progress, and of members that join or leave without a change.
     ///
-    /// - Parameter indexes: the number of each member.
+    /// - Parameter indexes: the index of each member.
     static func effects(of changes: [RingChange], on members: [Member], _ indexes: [NodeID: Int]) -> [RingEffect] {
         var effects: [RingEffect] = changes.compactMap { change in
             guard let node = indexes[change.node] else { return nil }
@@ -37,9 +37,9 @@ struct RingEffect: Sendable {
     }
 }
 
-/// The rings that the changes under way lead to, each made when it is first asked for.
+/// The rings that the changes in progress lead to, each built on first use.
 ///
-/// A ring is known by a mask: the bit of an effect says whether the change has been carried out in it.
+/// A ring is identified by a mask with one bit per effect. A set bit means that the change is applied in that ring.
 struct ComingRings {
     let effects: [RingEffect]
     private let members: [Member]
@@ -57,14 +57,14 @@ struct ComingRings {
     /// The mask of all changes.
     var all: UInt64 { effects.count == 64 ? .max : (1 << UInt64(effects.count)) &- 1 }
 
-    /// The rings that something is written for: before all changes, after each alone, after all of them.
+    /// The rings whose replicas receive writes: before all changes, after each one alone, and after all of them.
     var wanted: [UInt64] {
         var masks: [UInt64] = [0] + effects.indices.map { 1 << UInt64($0) }
         if effects.count > 1 { masks.append(all) }
         return masks
     }
 
-    /// The changes by which a token has been handed over.
+    /// Returns the mask of the changes that have handed a token over.
     func handedOver(_ token: Token) -> UInt64 {
         effects.indices.reduce(0) { mask, index in
             effects[index].handedOver.contains(token) ? mask | 1 << UInt64(index) : mask

@@ -1,9 +1,9 @@
 public import DataModel
 
-/// The tokens after `start`, up to and with `end`.
+/// The token range `(start, end]`.
 ///
-/// A range whose start is not before its end goes on past the largest token and starts again at the smallest, so
-/// equal ends mean the whole ring. `Token.minimum` is no key's token: as an end it means "through the last token".
+/// If `start` is not less than `end`, the range wraps around from the largest token to the smallest, so equal bounds
+/// mean the whole ring. `Token.minimum` belongs to no key. As an end it means "through the last token".
 public struct RingRange: Hashable, Sendable, CustomStringConvertible {
     public let start: Token
     public let end: Token
@@ -21,17 +21,17 @@ public struct RingRange: Hashable, Sendable, CustomStringConvertible {
         start < end ? token > start && token <= end : token > start || token <= end
     }
 
-    /// Whether it has tokens on both sides of the smallest one.
+    /// Whether the range has tokens on both sides of the minimum token.
     @inlinable public var wraps: Bool { start >= end && end != .minimum }
 
-    /// The same tokens as ranges that do not wrap, ascending.
+    /// The same tokens as sorted ranges that do not wrap.
     public var unwrapped: [RingRange] {
         guard wraps else { return [self] }
         let first = RingRange(after: .minimum, through: end)
         return start == .maximum ? [first] : [first, RingRange(after: start, through: .minimum)]
     }
 
-    /// The part of the ring that it covers, from 0 to 1.
+    /// The fraction of the ring that the range covers, from 0 to 1.
     public var share: Double {
         start == end ? 1 : Double(end.ordinal &- start.ordinal) * 0x1p-64
     }
@@ -39,7 +39,7 @@ public struct RingRange: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "(\(start),\(end)]" }
 }
 
-/// A range and who holds it.
+/// A range and its replicas.
 public struct PlacedRange: Sendable {
     public let range: RingRange
     public let replicas: ReplicaSet

@@ -1,25 +1,24 @@
 package import DataModel
 import Primitives
 
-/// Chooses the tokens of a new node so that all nodes of its data centre own about the same.
+/// Chooses the tokens of a new node so that all nodes of its datacenter own about the same share of the ring.
 ///
-/// A token of the new node cuts the front off a range of another node, so the whole question is whose ranges are cut
-/// and where. What each owner has beyond its new share is what it gives. Of the owner's ranges, the one is cut that
-/// leaves the copies of the data, with replicas spread over racks, the most evenly spread. Pure: the same arguments
-/// give the same tokens.
+/// Each new token splits off the front of another node's range, so the task is to choose which ranges to split and
+/// where. Each owner gives up what it holds beyond its new share. Among an owner's ranges, the one is split that leaves
+/// the rack-aware replica load most even. The same arguments always give the same tokens.
 package enum TokenAllocation {
-    /// Beyond so many tokens in the data centre chance spreads the copies well enough, and weighing every cut would
-    /// take long.
+    /// Above this many tokens in the datacenter, chance spreads the replicas well enough, and evaluating every split
+    /// would be slow.
     private static let weighedTokenCount = 2_048
-    /// The least part of a cut range that its owner keeps.
+    /// The minimum fraction of a split range that its owner keeps.
     private static let keptShare = 0.1
 
     /// - Parameters:
-    ///   - count: how many tokens the new node gets.
-    ///   - members: all members; those that join count as if they had joined.
-    ///   - seed: places the first node of a data centre on the ring.
-    ///   - replicationFactor: for which the copies are spread.
-    /// - Returns: `count` tokens in ascending order, none of them any member's.
+    ///   - count: the number of tokens for the new node.
+    ///   - members: all members. Joining members count as if they had joined.
+    ///   - seed: positions the first node of a datacenter on the ring.
+    ///   - replicationFactor: the factor for which the load is balanced.
+    /// - Returns: `count` sorted tokens that no member has.
     package static func tokens(
         count: Int, datacenter: String, rack: String, among members: [Member], seed: UInt64,
         replicationFactor: Int = 3
@@ -42,7 +41,7 @@ package enum TokenAllocation {
         return distinct(chosen, taken)
     }
 
-    /// Moves tokens that somebody has to the next free place.
+    /// Moves each token that is already taken to the next free value.
     private static func distinct(_ tokens: [Token], _ taken: Set<Token>) -> [Token] {
         var used: Set<Token> = taken
         used.insert(.minimum)
@@ -56,30 +55,30 @@ package enum TokenAllocation {
     }
 }
 
-/// What one owner gives to the new node with one token.
+/// The share of the ring that one owner gives to the new node with one token.
 private struct Gift {
     let owner: Int
-    /// A part of the ring, from 0 to 1.
+    /// A fraction of the ring, from 0 to 1.
     let share: Double
 }
 
-/// The ring of one data centre while a new node cuts its way in.
+/// The ring of one datacenter while the tokens of a new node are inserted.
 private struct RingCut {
     struct Entry {
         let ordinal: UInt64
         let owner: Int
     }
 
-    /// Ascending.
+    /// Sorted by token.
     private(set) var entries: [Entry]
     private let tokenCounts: [Int]
-    /// For each node, the new one last, the number of its rack.
+    /// The rack index of each node. The new node is last.
     private let racks: [Int]
     private let rackCount: Int
     private let replicationFactor: Int
-    /// What each node holds, copies included, as parts of the ring.
+    /// The fraction of the ring that each node replicates.
     private var held: [Double]
-    /// What cuts so far could not take, because no range was large enough.
+    /// The share that earlier splits could not transfer because no range was large enough.
     private var owed: Double = 0
 
     init(neighbours: [Member], rack: String, replicationFactor: Int) {
@@ -117,7 +116,7 @@ private struct RingCut {
 
     private func share(_ index: Int) -> Double { RingCut.share(entries, index) }
 
-    /// What each owner gives: all that it has beyond a share in proportion to its number of tokens.
+    /// Returns what each owner gives up: its excess over a share proportional to its token count.
     func gifts(_ count: Int) -> [Gift] {
         let total = Double(tokenCounts.reduce(count, +))
         var excess: [Double] = tokenCounts.map { -Double($0) / total }
@@ -129,11 +128,11 @@ private struct RingCut {
             where excess[owner] / Double(cuts[owner] + 1) > excess[best] / Double(cuts[best] + 1) { best = owner }
             cuts[best] += 1
         }
-        // Those that are not asked, because there are more owners than tokens, leave their part to the others.
+        // With more owners than tokens, some owners give nothing, and the others make up their part.
         let asked: Double = excess.indices.reduce(0) { cuts[$1] > 0 ? $0 + max(0, excess[$1]) : $0 }
         let wanted: Double = Double(count) / total
         var gifts: [Gift] = []
-        // In turns, so that no owner has given all before another has begun.
+        // Round robin, so that no owner gives everything before another has started.
         for turn in 0..<count {
             for owner in excess.indices where turn < cuts[owner] {
                 let part: Double = asked > 0 ? max(0, excess[owner]) / asked : 0
@@ -143,7 +142,7 @@ private struct RingCut {
         return gifts
     }
 
-    /// Cuts one range of the gift's owner.
+    /// Splits one range of the gift's owner.
     mutating func take(_ gift: Gift, weighs: Bool, keeping keptShare: Double) {
         let wanted: Double = gift.share + owed
         let ranges: [Int] = entries.indices.filter { entries[$0].owner == gift.owner }
@@ -171,8 +170,8 @@ private struct RingCut {
 
     /// Gives the front of a range to the new node.
     ///
-    /// Only the holders of ranges from which the walk meets the new token change, and those lie right before it: when
-    /// the walk from one start ends before the token, the walks from all earlier starts do too.
+    /// Replicas change only for ranges whose ring walk reaches the new token, and those directly precede it. If the
+    /// walk from one start ends before the token, so do the walks from all earlier starts.
     private mutating func cut(_ index: Int, _ part: Double) {
         let before: UInt64 = entries[index == 0 ? entries.count - 1 : index - 1].ordinal
         let ordinal: UInt64 = before &+ UInt64(min(max(1, part * 0x1p64), 0x1p63))
@@ -192,7 +191,8 @@ private struct RingCut {
         }
     }
 
-    /// Replaces what the holders of a range had of it, before the token at `place` was there, by what they have now.
+    /// Updates `held` for a range by replacing its load from before the token at `place` was inserted with its current
+    /// load.
     private mutating func recount(_ start: Int, _ place: Int?, _ old: RingCut) {
         if let place {
             let former: Int = start > place ? start - 1 : start
@@ -205,11 +205,11 @@ private struct RingCut {
         for holder in walk.holders { held[holder] += share }
     }
 
-    /// Who holds the range that ends at an entry.
+    /// The ring walk that finds the replicas of the range that ends at an entry.
     private struct HolderWalk {
         let start: Int
         private(set) var holders: [Int] = []
-        /// How many entries the walk has looked at.
+        /// The number of entries that the walk visited.
         private(set) var length = 0
 
         init(_ ring: RingCut, from start: Int) {
@@ -218,7 +218,7 @@ private struct RingCut {
             var repeatsLeft: Int = ring.replicationFactor - ring.rackCount
             let copies: Int = min(ring.replicationFactor, ring.racks.count)
             var index: Int = start
-            // The new node may have no token yet, and then fewer nodes than copies are found in one round.
+            // The new node may have no token yet, so a full lap may find fewer nodes than the replication factor.
             while holders.count < copies, length < ring.entries.count {
                 let owner: Int = ring.entries[index].owner
                 index = index + 1 == ring.entries.count ? 0 : index + 1

@@ -1,29 +1,29 @@
 import DataModel
 
-/// A node as the walk along the ring sees it.
+/// The properties of a node that replica placement uses.
 struct RingNode: Sendable {
     let id: NodeID
     let datacenter: Int
-    /// Racks are numbered over all data centres: two of the same name in two data centres are two racks.
+    /// Racks are numbered across datacenters, so racks with the same name in two datacenters are distinct.
     let rack: Int
 }
 
-/// Tokens in order and whose they are, with the rules that choose replicas by walking along them.
+/// The sorted tokens and their owners, with the ring walks that choose replicas.
 struct TokenRing: Sendable {
-    /// All nodes that the ring may name; a node's number is its index here.
+    /// All nodes that the ring may refer to. Other properties identify a node by its index here.
     let nodes: [RingNode]
-    /// Ascending, each once.
+    /// Sorted, without duplicates.
     let tokens: [Token]
-    /// For each token, the number of its node.
+    /// The node index of each token.
     let owners: [Int]
-    /// The numbers of the nodes that own tokens here, ascending.
+    /// The indexes of the nodes that own tokens, sorted.
     let members: [Int]
-    /// For each data centre, how many of the nodes and of their racks are in it.
+    /// For each datacenter, the number of token owners and of their racks.
     private let nodeCounts: [Int]
     private let rackCounts: [Int]
 
-    /// - Parameter entries: tokens with the numbers of their nodes. A token that two nodes claim goes to the first by
-    ///   number, on every node alike.
+    /// - Parameter entries: tokens with their node indexes. A token that two nodes claim goes to the lower index, so
+    ///   that all nodes agree.
     init(nodes: [RingNode], datacenterCount: Int, entries: [(token: Token, owner: Int)]) {
         self.nodes = nodes
         var tokens: [Token] = []
@@ -46,8 +46,8 @@ struct TokenRing: Sendable {
         self.rackCounts = racks.map(\.count)
     }
 
-    /// The first token that is not before `token`, which ends the range that `token` is in; 0 when there is none, for
-    /// the ring is round.
+    /// Returns the index of the first ring token at or after `token`, which ends the range that contains it. Wraps
+    /// around to 0 if there is none.
     func index(of token: Token) -> Int {
         var low = 0
         var high: Int = tokens.count
@@ -58,9 +58,7 @@ struct TokenRing: Sendable {
         return low == tokens.count ? 0 : low
     }
 
-    /// The replicas of a token, as numbers of nodes, in the order in which the walk meets them.
-    ///
-    /// - Parameter factors: for each data centre, its factor; only for `.networkTopology`.
+    /// Returns the replicas of a token as node indexes, in the order of the ring walk.
     func replicas(of token: Token, _ rule: PlacementRule) -> [Int] {
         switch rule {
         case .all: return members
@@ -81,8 +79,8 @@ struct TokenRing: Sendable {
         return found
     }
 
-    /// Walks the ring and takes of every data centre the first node of each rack, and as many further nodes of racks
-    /// that it has taken already as the factor exceeds the number of racks.
+    /// Walks the ring like `NetworkTopologyStrategy`. In each datacenter it picks the first node of each rack, and
+    /// repeats racks only as often as the replication factor exceeds the number of racks.
     private func spreadNodes(from start: Int, _ factors: [Int]) -> [Int] {
         var left: [Int] = []
         var repeatsLeft: [Int] = []
@@ -113,14 +111,14 @@ struct TokenRing: Sendable {
     }
 }
 
-/// A replication strategy in the numbers of one topology.
+/// A replication strategy, expressed in the node and datacenter indexes of one topology.
 enum PlacementRule {
     /// Every node of the ring.
     case all
     /// One node, if it is known.
     case only(Int?)
-    /// The next nodes.
+    /// This many consecutive nodes.
     case next(Int)
-    /// A factor for each data centre.
+    /// A replication factor for each datacenter.
     case perDatacenter([Int])
 }

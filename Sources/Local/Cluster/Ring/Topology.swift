@@ -2,29 +2,29 @@ import DataModel
 package import Primitives
 import Synchronization
 
-/// The members of one epoch and where they put data.
+/// The members of one epoch and the data placement that follows from them.
 ///
-/// Made once for each set of members. Placements are made when they are first asked for, and then kept.
+/// Created once for each set of members. Placements are computed on first use and cached.
 package final class Topology: Sendable {
-    /// Ascending by id, all of them, also those that have left.
+    /// Sorted by ID. Includes members that have left.
     package let members: [Member]
-    /// Where this node is; empty when it is no member.
+    /// This node's datacenter, or empty if it is not a member.
     package let localDatacenter: String
-    /// The data centres of members that own tokens or will, ascending.
+    /// The datacenters of the members that own or will own tokens, sorted.
     package let datacenters: [String]
     private let indexes: [NodeID: Int]
     private let local: Int?
-    /// The epoch of the metadata in which data came to be where it is; what is planned by the topology says so.
+    /// The metadata epoch of the last placement change. Requests that this topology routes carry it.
     package let epoch: UInt64
-    /// The changes that are under way.
+    /// The ring changes in progress.
     package let changes: [RingChange]
-    /// The ring of those that own tokens.
+    /// The ring of the current token owners.
     private let ring: TokenRing
-    /// The rings that the changes under way lead to.
+    /// The rings that the changes in progress lead to.
     private let coming: Mutex<ComingRings>
-    /// The numbers of nodes that are dead for good if the changes under way succeed.
+    /// The indexes of the nodes that are permanently dead if the changes in progress succeed.
     private let dead: [Int]
-    /// The replication that places each keyspace. It lags behind the schema while data is streamed to new replicas.
+    /// The effective replication of each keyspace. It lags behind the schema while data is streamed to new replicas.
     private let replications: [String: [String: String]]
     private let placements: Mutex<[PlacementKey: Placement]> = Mutex([:])
 
@@ -33,14 +33,14 @@ package final class Topology: Sendable {
         let keyspace: String?
     }
 
-    /// - Parameter local: this node, for `LocalStrategy` and for what is "local" about consistency.
+    /// - Parameter local: this node, for `LocalStrategy` and the datacenter-local consistency levels.
     package convenience init(_ metadata: ClusterMetadata, local: NodeID) {
         self.init(
             members: metadata.members, changes: metadata.changes, epoch: metadata.placementEpoch,
             replications: metadata.effectiveReplications, local: local)
     }
 
-    /// - Parameter changes: members that are joining or leaving without one of them do so as if there were one.
+    /// - Parameter changes: a member that is joining or leaving without a change is treated as if it had one.
     package init(
         members: [Member], changes: [RingChange] = [], epoch: UInt64 = 0,
         replications: [String: [String: String]] = [:], local: NodeID
@@ -74,7 +74,7 @@ package final class Topology: Sendable {
             let key: [String] = [member.datacenter, member.rack]
             let rack: Int = racks[key] ?? racks.count
             racks[key] = rack
-            // Who has left owns nothing, so that its data centre is never looked at.
+            // A node that has left owns no tokens, so its datacenter index is never used.
             return RingNode(
                 id: member.id, datacenter: datacenters.firstIndex(of: member.datacenter) ?? 0, rack: rack)
         }
@@ -82,17 +82,17 @@ package final class Topology: Sendable {
 
     package func member(_ id: NodeID) -> Member? { indexes[id].map { members[$0] } }
 
-    /// The members of a data centre that have not left, ascending by id.
+    /// Returns the members of a datacenter that have not left, sorted by ID.
     package func members(in datacenter: String) -> [Member] {
         members.filter { $0.datacenter == datacenter && $0.state != .left }
     }
 
-    /// Those that own tokens, ascending by id.
+    /// The members that own tokens, sorted by ID.
     package var owners: [Member] { ring.members.map { members[$0] } }
 
-    /// Where a keyspace has its data. Use this for every keyspace that exists.
+    /// Returns the placement of a keyspace. Use this for every keyspace that exists.
     ///
-    /// - Parameter replication: the keyspace's map in the schema. It counts only for a keyspace that is not in the
+    /// - Parameter replication: the keyspace's map in the schema. It is used only for a keyspace that is not in the
     ///   cluster metadata, such as a local one.
     package func placement(
         forKeyspace keyspace: String, replication: [String: String]
@@ -102,7 +102,7 @@ package final class Topology: Sendable {
         return placement(PlacementKey(strategy: strategy, keyspace: keyspace))
     }
 
-    /// The placement here that corresponds to the one a replica set of another topology belongs to.
+    /// Returns this topology's counterpart of the placement that `set` belongs to in another topology.
     package func placement(succeeding set: ReplicaSet) -> Placement {
         guard let keyspace = set.keyspace, let effective = replications[keyspace],
             let placement = try? placement(forKeyspace: keyspace, replication: effective)
@@ -110,12 +110,12 @@ package final class Topology: Sendable {
         return placement
     }
 
-    /// Where a replication map would put data.
+    /// Returns the placement that a replication map would produce.
     package func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
         placement(for: try ReplicationStrategy(replication, datacenters: datacenters))
     }
 
-    /// Where a strategy would put data.
+    /// Returns the placement that a strategy would produce.
     package func placement(for strategy: ReplicationStrategy) -> Placement {
         placement(PlacementKey(strategy: strategy, keyspace: nil))
     }
@@ -125,19 +125,19 @@ package final class Topology: Sendable {
         let change: RingChange? = changes.first { $0.target != nil && $0.target?.keyspace == key.keyspace }
         let made: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key)
         return placements.withLock { placements in
-            // Whoever was first wins, so that everybody holds the same sets.
+            // The first result wins, so that all callers share the same replica set objects.
             if let known = placements[key] { return known }
             placements[key] = made
             return made
         }
     }
 
-    /// The strategy that a change of replication leads to; nil for other changes.
+    /// Returns the strategy that a replication change leads to, or nil for other changes.
     package func targetStrategy(of change: RingChange) -> ReplicationStrategy? {
         change.target.flatMap { try? ReplicationStrategy($0.options, datacenters: datacenters) }
     }
 
-    /// The part of the ring whose primary replica each node is, from 0 to 1.
+    /// The fraction of the ring for which each node is the primary replica, from 0 to 1.
     package var primaryShares: [NodeID: Double] { placement(for: .simple(factor: 1)).shares }
 
     /// The placement of a keyspace whose replication changes. No node's tokens change meanwhile.
@@ -193,7 +193,7 @@ package final class Topology: Sendable {
         }
     }
 
-    /// Where ranges end whose tokens are all placed alike.
+    /// Returns the end tokens of the ranges within which all tokens have the same placement.
     private static func ends(_ rings: [TokenRing], _ sets: [RangeSet]) -> [Token] {
         var ends: Set<Token> = Set(rings.flatMap(\.tokens))
         for set in sets {
@@ -221,7 +221,7 @@ package final class Topology: Sendable {
         }
     }
 
-    /// The numbers of the nodes of a replica set.
+    /// The node indexes of a replica set.
     private struct PlacedNodes: Hashable {
         let natural: [Int]
         let pending: [Int]
@@ -238,12 +238,12 @@ package final class Topology: Sendable {
             keyspace: keyspace, transition: nodes.transition, omitsDead: nodes.omitsDead)
     }
 
-    // MARK: What a change does
+    // MARK: Effects of a change
 
-    /// The ranges whose replicas a change changes, ascending, with who had them before and who has them afterwards.
-    /// The dead are among those of before.
+    /// Returns the sorted ranges whose replicas a change alters, with their replicas before and after. The replicas
+    /// before include dead nodes.
     ///
-    /// - Parameter strategy: for a change of replication, the one that it starts from.
+    /// - Parameter strategy: for a replication change, the strategy that it starts from.
     package func moves(of change: UUID, _ strategy: ReplicationStrategy) -> [RangeMove] {
         if let target = changes.first(where: { $0.id == change }).flatMap(targetStrategy) {
             return moves(from: strategy, to: target)
@@ -255,7 +255,7 @@ package final class Topology: Sendable {
         }
     }
 
-    /// The ranges whose replicas differ between two strategies on the present ring, ascending.
+    /// Returns the sorted ranges whose replicas differ between two strategies on the current ring.
     package func moves(from old: ReplicationStrategy, to new: ReplicationStrategy) -> [RangeMove] {
         moves(from: (ring, rule(for: old)), to: (ring, rule(for: new)))
     }
@@ -279,16 +279,16 @@ package final class Topology: Sendable {
         return RangeMove.joined(moves)
     }
 
-    /// The tokens whose replicas a change changes, under any of some strategies.
+    /// Returns the ranges whose replicas a change alters under any of `strategies`.
     package func affected(by change: UUID, _ strategies: [ReplicationStrategy]) -> RangeSet {
         strategies.reduce(RangeSet()) { set, strategy in
             set.union(RangeSet(moves(of: change, strategy).map(\.range)))
         }
     }
 
-    /// Another change that some token's replicas depend on besides this one; nil when it gets in nobody's way.
+    /// Returns another change that conflicts with this one, or nil if there is none.
     ///
-    /// Looks at the ring after every choice of the changes: of no token may the replicas follow from two of them.
+    /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
         coming.withLock { coming in
             guard let own = coming.effects.firstIndex(where: { $0.change == change }) else { return nil }
@@ -312,7 +312,7 @@ package final class Topology: Sendable {
         }
     }
 
-    /// - Parameter sets: the replicas of a token by the mask of the changes that have been carried out.
+    /// - Parameter sets: the replicas of a token, indexed by the mask of applied changes.
     private static func conflict(_ own: Int, _ others: [Int], _ sets: [[Int]]) -> Int? {
         let acting: [Int] = others.filter { sets[1 << $0] != sets[0] }
         if sets[1 << own] != sets[0], let other = acting.first { return other }
@@ -324,9 +324,9 @@ package final class Topology: Sendable {
     }
 }
 
-/// A range whose replicas a change of the ring changes.
+/// A range whose replicas a ring change alters.
 package struct RangeMove: Hashable, Sendable {
-    /// One that does not wrap.
+    /// Never wraps.
     package let range: RingRange
     package let before: [NodeID]
     package let after: [NodeID]
@@ -337,13 +337,13 @@ package struct RangeMove: Hashable, Sendable {
         self.after = after
     }
 
-    /// Those that get the range, in the order of the ring.
+    /// The nodes that gain the range, in ring order.
     package var gainers: [NodeID] { after.filter { !before.contains($0) } }
 
-    /// Those that lose it, in the order of the ring.
+    /// The nodes that lose the range, in ring order.
     package var losers: [NodeID] { before.filter { !after.contains($0) } }
 
-    /// Neighbours that change alike as one, ascending.
+    /// Sorts the moves, and merges adjacent ones that have the same replicas before and after.
     fileprivate static func joined(_ moves: [RangeMove]) -> [RangeMove] {
         var joined: [RangeMove] = []
         for move in moves.sorted(by: { $0.range.start < $1.range.start }) {

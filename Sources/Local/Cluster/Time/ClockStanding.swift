@@ -1,16 +1,16 @@
-/// How the clock of this node stands among those of the other members.
+/// The skew of this node's clock relative to the other members.
 ///
-/// Half a second is the border: clocks that are kept right differ by less, so a node that is further from most of the
-/// others is wrong itself.
+/// The threshold is half a second. Synchronized clocks differ by less, so if this clock is further than that from most
+/// others, it is the wrong one.
 package struct ClockStanding: Sendable, Hashable {
-    /// How far this node's clock is ahead of the middle of those that say otherwise; negative when it is behind, 0 when it
-    /// is right as far as anybody knows.
+    /// How far this clock is ahead of the median of the clocks that outvote it. Negative if it is behind, and 0 if it
+    /// is not outvoted.
     package var aheadMicroseconds: Int64 = 0
-    /// Whether more than half of all members say so: the node then gives no timestamps of its own.
+    /// Whether more than half of all members disagree with this clock. The node then assigns no timestamps.
     package var isFarOff = false
-    /// Members whose clocks are half a second or more from this one, ascending, and how far they are ahead of it.
+    /// The members whose clocks differ from this one by half a second or more, sorted, and how far they are ahead.
     package var others: [Difference] = []
-    /// What brings this node's time for data to the middle of the clocks that are right.
+    /// The offset that moves this node's data clock to the median of the clocks within the threshold.
     package var correctionMicroseconds: Int64 = 0
 
     package struct Difference: Sendable, Hashable {
@@ -20,12 +20,12 @@ package struct ClockStanding: Sendable, Hashable {
 
     package init() {}
 
-    /// What is wrong with the clock, for people: "clock is 9 minutes ahead"; nil when nothing is.
+    /// A description of the skew, such as "clock is 9 minutes ahead", or nil if the clock is fine.
     package var fault: String? {
         isFarOff ? "clock is \(ClockStanding.words(aheadMicroseconds))" : nil
     }
 
-    /// How far a clock is ahead or behind, for people: "9 minutes ahead".
+    /// Formats a clock offset, for example as "9 minutes ahead".
     package static func words(_ ahead: Int64) -> String {
         let side: String = ahead < 0 ? "behind" : "ahead"
         let tenths = Int64(clamping: ahead.magnitude / 100_000)
@@ -39,13 +39,14 @@ package struct ClockStanding: Sendable, Hashable {
     }
 }
 
-/// What this node knows of the clocks of others, from questions and the time that the answers took.
+/// Bounds on the clocks of peers, derived from the round trips of clock requests.
 ///
-///     asked ────▶ the other's clock shows t ────▶ answered
-///     t less "answered" ≤ its clock less this node's monotonic one ≤ t less "asked"
+///     asked ────▶ the peer's clock shows t ────▶ answered
+///     t − answered ≤ the peer's clock − this node's monotonic clock ≤ t − asked
 ///
-/// Held against the monotonic clock, so that a wall clock that is set here shows at once. Answers narrow what is known
-/// until they contradict it: then a clock was set. A pure value; all numbers are microseconds.
+/// The bounds are relative to the monotonic clock, so that a change of the local wall clock shows immediately. Each
+/// response narrows them. One that contradicts them means that a clock was set. A pure value; all numbers are
+/// microseconds.
 package struct ClockDifferences: Sendable {
     private struct Bounds {
         var low: Int64
@@ -55,12 +56,12 @@ package struct ClockDifferences: Sendable {
 
     private var bounds: [NodeID: Bounds] = [:]
     private var memberCount = 1
-    /// Clocks that nobody sets run apart by less than one part in this many.
+    /// Free-running clocks drift apart by less than one part in this many.
     private static let driftDivisor: Int64 = 5_000
 
     package init() {}
 
-    /// - Parameter others: all members but this node.
+    /// - Parameter others: all members except this node.
     package mutating func setOthers(_ others: [NodeID]) {
         memberCount = others.count + 1
         bounds = bounds.filter { others.contains($0.key) }
@@ -82,7 +83,7 @@ package struct ClockDifferences: Sendable {
     ///   - monotonic: its monotonic clock at the same moment.
     package func standing(wall: Int64, monotonic: Int64) -> ClockStanding {
         let offset: Int64 = wall &- monotonic
-        // The least that each other clock is apart from this one for certain.
+        // For each peer, the smallest offset from this clock that the bounds allow.
         let differences: [ClockStanding.Difference] = bounds.sorted { $0.key < $1.key }.map { node, bounds in
             let ahead: Int64 = max(bounds.low &- offset, min(bounds.high &- offset, 0))
             return ClockStanding.Difference(node: node, aheadMicroseconds: ahead)
@@ -102,7 +103,7 @@ package struct ClockDifferences: Sendable {
         return standing
     }
 
-    /// The one in the middle; of two the lower one.
+    /// Returns the median, or the lower of the two middle values.
     private static func middle(_ values: [Int64]) -> Int64 {
         values.sorted()[(values.count - 1) / 2]
     }

@@ -1,30 +1,29 @@
 package import Environment
 import Primitives
 
-/// Asks the other members for their clocks, each second some of them, and tells `DataClock` how this node stands.
+/// Polls the clocks of some peers every second, and reports this node's skew to `DataClock`.
 ///
-/// It also keeps on the disk up to when timestamps may have been given, so that a clock that is put back while the node is
-/// down does not make it forget them:
+/// It also persists an upper bound of the assigned timestamps, in case the clock is set back while the node is down:
 ///
 ///     payload of the record := format u8 (1) · microseconds i64
 ///
-///     request of `Verb.clock` := nothing        answer := wall clock in microseconds i64
+///     request of `Verb.clock` := nothing        response := wall clock in microseconds i64
 ///
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the object is confined to loop 0.
 package final class ClockWatch: @unchecked Sendable {
     private let clock: DataClock
     private let local: NodeID
     private let host: Host
     private let messenger: any Messenger
     private let record: DurableRecord
-    /// Asked for all members that have not left.
+    /// Returns all members that have not left.
     private let members: @Sendable () -> [NodeID]
-    /// Told when another clock is found to be far from this one, when it no longer is, and when this one is.
+    /// Called when the set of skewed peers changes, or this clock becomes or stops being far off.
     private let changed: @Sendable (ClockStanding) -> Void
     private var differences = ClockDifferences()
     private var told = ClockStanding()
     private var nextPlace = 0
-    /// Up to when the record says that timestamps may have been given.
+    /// The persisted upper bound of the assigned timestamps.
     private var recordedUntil: Int64 = 0
     private var work: (any BackgroundWork)?
 
@@ -32,9 +31,10 @@ package final class ClockWatch: @unchecked Sendable {
     private static let format: UInt8 = 1
     private static let period: Duration = .seconds(1)
     private static let answerTimeout: Duration = .milliseconds(500)
-    /// How many members are asked at once.
+    /// The number of peers that are polled per round.
     private static let askedCount = 16
-    /// How far ahead the record is kept, and when it is renewed: the disk is asked once in some seconds and not per write.
+    /// How far ahead the bound is persisted, and the margin at which it is renewed. This costs one disk write every few
+    /// seconds instead of one per mutation.
     private static let recordedMicroseconds: Int64 = 10_000_000
     private static let renewedMicroseconds: Int64 = 3_000_000
 
@@ -57,9 +57,10 @@ package final class ClockWatch: @unchecked Sendable {
         }
     }
 
-    /// Knows what was given before and how the clock stands when it returns, so that the first write gets a right time.
+    /// Loads the persisted bound and measures the skew before returning, so that the first write gets a correct
+    /// timestamp.
     ///
-    /// - Throws: `MetadataError` when the record cannot be read.
+    /// - Throws: `MetadataError` if the record cannot be read.
     package func start() async throws {
         let work = host.background.run("look at clocks", on: host.loops[0]) { [self] in
             await askAll()
@@ -81,7 +82,7 @@ package final class ClockWatch: @unchecked Sendable {
         }
     }
 
-    /// Notes exactly what was given: the next start then need not be careful.
+    /// Persists the exact latest timestamp, so that the next start needs no safety margin.
     package func stop() async {
         work?.cancel()
         await work?.wait()
@@ -97,7 +98,7 @@ package final class ClockWatch: @unchecked Sendable {
 
     private func keepRecord() async {
         guard clock.latestGiven > 0 else { return }
-        // Ahead of the clock, so that the first write after it has jumped finds the record there.
+        // Stay ahead of the clock too, so that the bound already covers the first write after a clock jump.
         let latest: Int64 = max(clock.latestGiven, clock.current)
         guard latest &+ ClockWatch.renewedMicroseconds > recordedUntil else { return }
         await store(latest &+ ClockWatch.recordedMicroseconds)
@@ -111,11 +112,11 @@ package final class ClockWatch: @unchecked Sendable {
             try await record.store(writer.array())
             recordedUntil = microseconds
         } catch {
-            // A disk that takes nothing takes no writes either. It is tried again a second later.
+            // A disk that fails here also fails mutations. Retry in a second.
         }
     }
 
-    // MARK: The others
+    // MARK: Polling peers
 
     private func askAll() async {
         let others: [NodeID] = members().filter { $0 != local }.sorted()
@@ -138,7 +139,7 @@ package final class ClockWatch: @unchecked Sendable {
             var reader = ByteReader(answer.span.bytes)
             differences.heard(node, clock: try reader.readInt64(), asked: asked, answered: answered)
         } catch {
-            // It is down, or of a release that is not asked for its clock: what was known of it stays.
+            // The peer is down, or its release does not support the verb. Its previous bounds stay.
         }
     }
 

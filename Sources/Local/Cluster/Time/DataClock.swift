@@ -1,32 +1,32 @@
 package import Environment
 import Synchronization
 
-/// The time of data whose clients send none, in microseconds since 1970.
+/// The clock for writes without a client timestamp, in microseconds since 1970.
 ///
-///     wall clock + correction ─▶ after the last one that was given or seen ─▶ timestamp
+///     wall clock + correction ─▶ later than the last timestamp assigned or seen ─▶ timestamp
 ///
-/// Ballots, hints and truncations need an order and have `HybridClock`. A timestamp of data has to be right as well: it
-/// is compared with those that clients send. So it keeps to this node's wall clock, follows the others no further than
-/// clocks differ that are kept right, and comes down again with a clock that is put back. What was given before that is
-/// remembered in `givenAhead`: whoever writes then looks at what he writes over (docs/decisions/clocks.md).
+/// Ballots, hints and truncations only need an order, and use `HybridClock`. A data timestamp must also be accurate,
+/// because it is compared with client timestamps. This clock therefore tracks the local wall clock, follows peers only
+/// within the skew of synchronized clocks, and goes back when the wall clock is set back. `givenAhead` then holds the
+/// latest timestamp assigned before, and writers must check what they overwrite (docs/decisions/clocks.md).
 ///
 /// Shared by all shards of a node.
 public final class DataClock: Sendable {
-    /// Clocks that are kept right differ by less.
+    /// Synchronized clocks differ by less than this.
     package static let honestMicroseconds: Int64 = 500_000
-    /// How far `last` is put ahead for timestamps of single partitions, so that shards seldom write to it: less than any client
-    /// takes from an answer to its next request.
+    /// How far `last` is advanced for per-partition timestamps, so that shards rarely write to it. This is less than
+    /// any client needs between a response and its next request.
     private static var leaseMicroseconds: Int64 { 8 }
 
     private let time: any TimeSource
-    /// The last timestamp that was given or seen, and the last that was given.
+    /// The latest timestamp that was assigned or seen, and the latest that was assigned.
     private let last = Atomic<Int64>(0)
     private let given = Atomic<Int64>(0)
-    /// As `last`, without those that were given for one partition.
+    /// Like `last`, but without the per-partition timestamps.
     private let lastForAll = Atomic<Int64>(0)
     private let correction = Atomic<Int64>(0)
     private let aheadUntil = Atomic<Int64>(0)
-    /// The time of most members minus the monotonic clock, as of the last standing; `.min` before the first.
+    /// The time of most members minus the monotonic clock, as of the last skew measurement. `.min` before the first.
     private let agreedOffset: Atomic<Int64> = Atomic(.min)
     private let isRefused = Atomic<Bool>(false)
     private let held = Mutex(ClockStanding())
@@ -37,8 +37,8 @@ public final class DataClock: Sendable {
 
     private var now: Int64 { time.wallMicroseconds &+ correction.load(ordering: .relaxed) }
 
-    /// A timestamp after all that were given or seen before, but for those of a clock that was put back. What a node gets
-    /// that may give none is not to be used.
+    /// Returns a timestamp later than all that were assigned or seen, except those from before the clock was set back.
+    /// The result must not be used while `isOutvoted`.
     public func next() -> Int64 {
         let now: Int64 = self.now
         if isRefused.load(ordering: .relaxed) { return now }
@@ -58,14 +58,14 @@ public final class DataClock: Sendable {
         }
     }
 
-    /// As `next`, but writes to different partitions may get the same timestamp. Were each later than the one before, more than
-    /// a million writes a second would drive the clock into the future.
+    /// Like `next`, but writes to different partitions may get the same timestamp. With strictly increasing timestamps,
+    /// more than a million writes a second would push the clock into the future.
     ///
-    /// Hot: once per write that brings no timestamp.
+    /// Hot: once per write without a client timestamp.
     ///
     /// - Parameters:
-    ///   - wall: what the wall clock has just shown.
-    ///   - latest: kept by the caller for the partition, or for several; 0 at first.
+    ///   - wall: a current reading of the wall clock.
+    ///   - latest: state that the caller keeps for one or more partitions, initially 0.
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
         let wanted: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
@@ -79,18 +79,18 @@ public final class DataClock: Sendable {
         return wanted
     }
 
-    /// What the clock shows: what other nodes are told with each frame.
+    /// The current reading, which is sent to peers with each frame.
     public var current: Int64 {
         let now: Int64 = self.now
         let known: Int64 = last.load(ordering: .relaxed)
         guard isPutBack(known, now) else { return max(now, known) }
-        // At once, or the others would follow what is left of the wrong time as soon as it is near enough.
+        // Reset immediately. Otherwise peers would adopt the wrong time once it is close enough to theirs.
         resume(after: known)
         _ = last.compareExchange(expected: known, desired: now, ordering: .relaxed)
         return now
     }
 
-    /// Whether the clock was put back since a timestamp was given or seen.
+    /// Whether the clock was set back since a timestamp was assigned or seen.
     private func isPutBack(_ known: Int64, _ now: Int64) -> Bool {
         #if PLANTS
         if Plant.isOn(.takeForeignTime) { return false }
@@ -98,9 +98,9 @@ public final class DataClock: Sendable {
         return known &- now > DataClock.honestMicroseconds
     }
 
-    /// Takes note of another node's clock, unless it is further ahead than clocks are that are kept right.
+    /// Advances to a peer's clock, unless it is further ahead than a synchronized clock can be.
     ///
-    /// Hot: once per frame between nodes.
+    /// Hot: once per internode frame.
     package func observe(_ timestamp: Int64) {
         guard timestamp > min(last.load(ordering: .relaxed), lastForAll.load(ordering: .relaxed)) else { return }
         var isHonest: Bool = timestamp &- now < DataClock.honestMicroseconds
@@ -112,9 +112,10 @@ public final class DataClock: Sendable {
         lastForAll.max(timestamp, ordering: .relaxed)
     }
 
-    // MARK: A clock that was put back
+    // MARK: A clock that was set back
 
-    /// Up to when this node has given timestamps that are still to come, as its clock was ahead; nil when there are none.
+    /// The latest timestamp that this node assigned while its clock was ahead, or nil if that is no longer in the
+    /// future.
     public var givenAhead: Int64? {
         let until: Int64 = aheadUntil.load(ordering: .relaxed)
         if until == 0 { return nil }
@@ -123,7 +124,7 @@ public final class DataClock: Sendable {
         return nil
     }
 
-    /// Knows that timestamps up to this one were given already, by this process or one before it.
+    /// Records that this process or an earlier one has already assigned timestamps up to `timestamp`.
     package func resume(after timestamp: Int64) {
         guard timestamp > now else { return }
         var known: Int64 = aheadUntil.load(ordering: .relaxed)
@@ -135,20 +136,21 @@ public final class DataClock: Sendable {
         }
     }
 
-    /// The latest timestamp that may have been given; 0 before the first.
+    /// The latest timestamp that may have been assigned, or 0 before the first.
     var latestGiven: Int64 {
         max(given.load(ordering: .relaxed), givenAhead ?? 0)
     }
 
-    // MARK: Among the others
+    // MARK: Skew
 
-    /// How this node's clock stands among those of the others. May be asked from anywhere.
+    /// The skew of this clock relative to the peers. Safe to read from any loop.
     package var standing: ClockStanding { held.withLock { $0 } }
 
-    /// Whether this clock has been compared with the others since the start.
+    /// Whether this clock has been compared with the peers since startup.
     package var hasStanding: Bool { agreedOffset.load(ordering: .relaxed) != .min }
 
-    /// As `current`, but the time of most members if this clock is far off. A jump counts only from the next standing on.
+    /// Like `current`, but the time of most members if this clock is far off. A jump counts only after the next
+    /// measurement.
     package var agreed: Int64 {
         let (offset, own): (Int64, Int64) = (agreedOffset.load(ordering: .relaxed), current)
         if offset == .min { return own }
@@ -164,9 +166,10 @@ public final class DataClock: Sendable {
 
     private var monotonicMicroseconds: Int64 { Int64(clamping: time.monotonicNanoseconds / 1_000) }
 
-    /// Whether a write without a timestamp takes more than `next`: this node may give none, or has given later ones.
+    /// Whether a write without a timestamp needs more than `next`, because this node is outvoted or has assigned later
+    /// ones.
     ///
-    /// Hot: once per write that brings no timestamp.
+    /// Hot: once per write without a client timestamp.
     public var needsCare: Bool {
         isRefused.load(ordering: .relaxed) || aheadUntil.load(ordering: .relaxed) != 0
     }

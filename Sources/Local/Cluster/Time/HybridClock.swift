@@ -1,21 +1,21 @@
 package import Environment
 import Synchronization
 
-/// The clock that gives an order to what nodes do: close to the wall clock, never back, never behind what this node has
-/// seen. Ballots, hints, kept batches and truncations have their times from it; data has its own (`DataClock`).
+/// A hybrid logical clock. It stays close to the wall clock, never goes back, and is never behind a timestamp that this
+/// node has seen. It orders ballots, hints, batchlog entries and truncations. Data uses `DataClock`.
 ///
-/// A message from another node brings that node's clock; what happens after it then gets a later time, whatever the two
-/// wall clocks say (Kulkarni et al., "Logical Physical Clocks", 2014, with the counter in the low bits of the
-/// microseconds). Shared by all shards of a node.
+/// Each internode message carries the sender's clock, so later events get later timestamps regardless of the two wall
+/// clocks (Kulkarni et al., "Logical Physical Clocks", 2014, with the counter in the low bits of the microseconds).
+/// Shared by all shards of a node.
 public final class HybridClock: Sendable {
-    /// What data is timestamped with.
+    /// The clock for data timestamps.
     public let data: DataClock
     private let time: any TimeSource
-    /// The last timestamp that was given or seen, in microseconds since 1970.
+    /// The latest timestamp that was assigned or seen, in microseconds since 1970.
     private let last: Atomic<Int64>
     /// The last result of `nextCutoff`.
     private let cutoff: Atomic<Int64> = Atomic(0)
-    /// How far in the future another node's clock may be before it is not believed.
+    /// How far ahead a peer's clock may be before it is ignored.
     private let maximumDrift: Int64
 
     package init(time: any TimeSource, maximumDriftMicroseconds: Int64 = 60_000_000) {
@@ -25,7 +25,7 @@ public final class HybridClock: Sendable {
         self.maximumDrift = maximumDriftMicroseconds
     }
 
-    /// A timestamp after all that were given or seen before, in microseconds since 1970.
+    /// Returns a timestamp later than all that were assigned or seen, in microseconds since 1970.
     ///
     /// Hot: once per hint.
     public func next() -> Int64 {
@@ -40,17 +40,17 @@ public final class HybridClock: Sendable {
         }
     }
 
-    /// What the clock shows, without moving it.
+    /// The current reading. It does not advance the clock.
     public var current: Int64 { max(time.wallMicroseconds, last.load(ordering: .relaxed)) }
 
-    /// As `current`, for what is stored and must precede later truncations: hints, batches and ballots. If this clock is
-    /// too far ahead for other nodes to follow, it is their time instead.
+    /// Like `current`, for stored items that must precede later truncations: hints, batches and ballots. If this clock
+    /// is too far ahead for peers to follow, it is their time instead.
     package var date: Int64 { corrected(current) }
 
-    /// As `next`, with the correction of `date`. Corrected times can repeat.
+    /// Like `next`, with the correction of `date`. Corrected times can repeat.
     package func nextDate() -> Int64 { corrected(next()) }
 
-    /// As `next`, for a truncation: all later dates are after it.
+    /// Like `next`, for a truncation. All later dates are after it.
     package func nextCutoff() -> Int64 {
         let now: Int64 = next()
         cutoff.max(now, ordering: .relaxed)
@@ -63,7 +63,7 @@ public final class HybridClock: Sendable {
         return max(agreed, cutoff.load(ordering: .relaxed) &+ 1)
     }
 
-    /// Why this clock's times would be in the future for the other nodes, which follow it only so far; nil if they are not.
+    /// Why this clock is too far ahead for peers to follow, or nil if it is not.
     package var futureFault: String? {
         let ahead: Int64 = data.standing.aheadMicroseconds
         let lead: Int64 = current &- time.wallMicroseconds &+ ahead
@@ -78,12 +78,12 @@ public final class HybridClock: Sendable {
         data.standing.others.contains { $0.node == node && $0.aheadMicroseconds > maximumDrift }
     }
 
-    /// Takes note of another node's clock. One that is too far ahead is passed over, so that a broken clock does not
-    /// move all others.
+    /// Advances to a peer's clock. A clock that is too far ahead is ignored, so that one broken clock does not move all
+    /// others.
     ///
-    /// Hot: once per frame between nodes.
+    /// Hot: once per internode frame.
     ///
-    /// - Returns: false when it was passed over.
+    /// - Returns: false if the timestamp was ignored.
     @discardableResult
     public func observe(_ timestamp: Int64) -> Bool {
         var known: Int64 = last.load(ordering: .relaxed)

@@ -1,7 +1,7 @@
-/// The traces of requests of other nodes that have not been answered yet, by number.
+/// The traces of incoming requests that have no response yet, by number.
 ///
-/// The places of answers are plain numbers and have no room for more. What is never answered is forgotten some time after
-/// its deadline. Confined to a loop.
+/// A `ReplyPlace` holds only integers, so it refers to its trace by number. A trace that never gets a response is
+/// discarded some time after its deadline. Confined to a loop.
 struct OpenTraces {
     private struct Entry {
         let trace: RequestTrace
@@ -11,10 +11,10 @@ struct OpenTraces {
     private var entries: [UInt16: Entry] = [:]
     private var last: UInt16 = 0
 
-    /// Further requests are carried out without being traced.
+    /// Further requests are handled without tracing.
     static let limit = 1_024
 
-    /// Keeps a trace; returns its number, or 0 when there are too many.
+    /// Stores a trace. Returns its number, or 0 if the limit is reached.
     mutating func insert(_ trace: RequestTrace, until deadline: UInt64, now: UInt64) -> UInt16 {
         if entries.count >= OpenTraces.limit { entries = entries.filter { $0.value.deadlineNanoseconds > now } }
         guard entries.count < OpenTraces.limit else { return 0 }

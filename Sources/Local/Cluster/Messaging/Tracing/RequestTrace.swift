@@ -2,18 +2,18 @@ package import Environment
 package import Primitives
 import Synchronization
 
-/// The story of a traced request on one node: of its coordinator, which gathers what all nodes tell, or of a node that
-/// was sent a message of it, whose answer takes the story back.
+/// The events of a traced request on one node. The coordinator collects the events of all nodes. A replica returns its
+/// events with the response.
 ///
-///     coordinator ─ message, with the session ─▶ replica: events ─ answer, with the events ─▶ coordinator: all events
+///     coordinator ─ request with session ─▶ replica: events ─ response with events ─▶ coordinator: all events
 ///
-/// Requests that are not traced have none, and pay for it with the test whether they have.
+/// An untraced request has no trace, and costs only a nil check.
 ///
-/// Added to on whichever loop works for the request.
+/// Events may be added from any loop that works on the request.
 public final class RequestTrace: Sendable {
     private struct State {
         var events: [TraceEvent] = []
-        /// Messages that have not been answered.
+        /// The number of messages that have no response yet.
         var openCount = 0
         var waiting: UnsafeContinuation<Void, Never>?
 
@@ -23,9 +23,9 @@ public final class RequestTrace: Sendable {
         }
     }
 
-    /// The session: what whoever reads the trace knows it by.
+    /// The trace session ID.
     package let id: UUID
-    /// By the wall clock, since 1970.
+    /// Wall-clock time since 1970.
     package let startedMicroseconds: Int64
     private let startedNanoseconds: UInt64
     /// The internode address of this node.
@@ -33,7 +33,7 @@ public final class RequestTrace: Sendable {
     private let host: Host
     private let state = Mutex(State())
 
-    /// The most events that a trace has; what else happens is left out.
+    /// The maximum number of events in a trace. Further events are dropped.
     private static let eventCount = 4_096
 
     package init(id: UUID, source: SocketAddress, host: Host) {
@@ -44,7 +44,7 @@ public final class RequestTrace: Sendable {
         self.host = host
     }
 
-    /// A story of the same request for itself, which began at the same time.
+    /// Creates a separate, empty trace with the same session and start time.
     package init(branchOf other: RequestTrace) {
         self.id = other.id
         self.startedMicroseconds = other.startedMicroseconds
@@ -53,15 +53,15 @@ public final class RequestTrace: Sendable {
         self.host = other.host
     }
 
-    /// How long ago the request began here.
+    /// The time since the request started on this node.
     package var elapsedMicroseconds: Int64 {
         Int64(clamping: (host.time.monotonicNanoseconds &- startedNanoseconds) / 1_000)
     }
 
-    /// Tells what has happened now, on this node.
+    /// Records a local event at the current time.
     package func add(_ activity: String) {
         let elapsed: Int64 = elapsedMicroseconds
-        // Of one clock, so that the events of a node are in their order whatever is done to its wall clock.
+        // Derived from the monotonic clock, so that a node's events stay in order when its wall clock is changed.
         let event = TraceEvent(
             wallMicroseconds: startedMicroseconds &+ elapsed, elapsedMicroseconds: UInt32(clamping: elapsed),
             source: source, thread: thread, activity: activity)
@@ -73,7 +73,7 @@ public final class RequestTrace: Sendable {
         return "shard-\(loop.index)"
     }
 
-    /// Adds what other nodes tell.
+    /// Adds events from other nodes.
     package func add(_ events: [TraceEvent]) {
         state.withLock { state in
             let room: Int = RequestTrace.eventCount - state.events.count
@@ -81,7 +81,7 @@ public final class RequestTrace: Sendable {
         }
     }
 
-    /// Takes out what has been told since the last time, in the order in which it came.
+    /// Removes and returns the collected events, in the order of arrival.
     package func takeEvents() -> [TraceEvent] {
         state.withLock { state in
             let events: [TraceEvent] = state.events
@@ -90,7 +90,7 @@ public final class RequestTrace: Sendable {
         }
     }
 
-    // MARK: Messages under way
+    // MARK: Outstanding messages
 
     func messageBegan() { state.withLock { $0.openCount += 1 } }
 
@@ -102,10 +102,9 @@ public final class RequestTrace: Sendable {
         waiting?.resume()
     }
 
-    /// Whether messages have not been answered yet.
     package var hasOpenMessages: Bool { state.withLock { $0.openCount > 0 } }
 
-    /// Returns once all messages have been answered, or time is up. Called by one at a time, on `loop`.
+    /// Waits until all messages have a response or `limit` has passed. Allows one waiter at a time, on `loop`.
     package func settle(within limit: Duration, on loop: any Loop) async {
         guard hasOpenMessages else { return }
         let timer: any LoopTimer = loop.schedule(after: limit) { [self] in

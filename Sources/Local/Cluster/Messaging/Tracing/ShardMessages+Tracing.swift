@@ -1,36 +1,36 @@
 import Environment
 package import Primitives
 
-/// Traced messages. All of it is cold: traced requests are few.
+/// Traced messages. All of this is cold, because few requests are traced.
 ///
-///     request := session (16) · body
-///     answer  := events · body
+///     request  := session (16) · body
+///     response := events · body
 extension ShardMessages {
     private static let sessionByteCount = 16
 
-    /// The story of the request to be answered at a place; nil when it is not traced.
+    /// Returns the trace of an incoming request, or nil if it is not traced.
     package func trace(of place: ReplyPlace) -> RequestTrace? {
         place.isTraced ? openTraces.find(place.trace) : nil
     }
 
-    /// Has the answer at a place take another story along than that of the message.
+    /// Returns a reply address whose response carries `trace` instead of the message's own trace.
     package func place(_ place: ReplyPlace, with trace: RequestTrace) -> ReplyPlace {
         place.with(trace: openTraces.insert(trace, until: place.deadlineNanoseconds, now: now))
     }
 
-    /// A trace that begins at this node now.
+    /// Creates a trace that starts on this node now.
     package func makeTrace(_ id: UUID) -> RequestTrace {
         RequestTrace(id: id, source: context.identity.address, host: context.host)
     }
 
-    /// Where a node is, as traces write it.
+    /// Returns a node's address as shown in traces.
     package func traceText(of node: NodeID) -> String {
         let address: SocketAddress? =
             node == context.identity.node ? context.identity.address : directory.places[node]?.address
         return address.traceText
     }
 
-    /// Hands over a traced request.
+    /// Dispatches a traced request.
     func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
         let span = unsafe RawSpan(_unsafeBytes: body)
         guard let session = UUID(span) else {
@@ -43,7 +43,7 @@ extension ShardMessages {
         carryOut(rest, link, self.place(place, with: trace))
     }
 
-    /// Gives the events of a traced answer to who waits for it; returns the answer's own body, or nil when it is damaged.
+    /// Passes the events of a traced response to its receiver. Returns the rest of the body, or nil if it is corrupt.
     func takeEvents(
         of body: UnsafeRawBufferPointer, for receiver: any ReplyReceiver
     ) -> UnsafeRawBufferPointer? {
@@ -53,7 +53,7 @@ extension ShardMessages {
         return UnsafeRawBufferPointer(rebasing: body[reader.offset...])
     }
 
-    /// Begins an answer with what has happened here.
+    /// Begins a response with the events that were recorded on this node.
     func beginTracedReply(_ place: ReplyPlace, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
         guard let trace = openTraces.take(place.trace) else { return link.beginAnswer(place, flags) ? link : nil }
         guard link.beginAnswer(place, flags | MessageHeader.traced) else { return nil }
@@ -64,12 +64,12 @@ extension ShardMessages {
 }
 
 extension PeerLink {
-    /// Where the other end is, as traces write it.
+    /// The peer's address as shown in traces.
     var traceText: String { role == .local ? shard.traceText(of: peer) : address.traceText }
 
-    /// Begins a request that is part of what `trace` tells of; one like any other without it.
+    /// Begins a request that belongs to `trace`, or an ordinary request if `trace` is nil.
     ///
-    /// Hot: once per message of a write; nothing but a test for those that are not traced.
+    /// Hot: once per message of a write. An untraced request costs only a nil check.
     @inlinable
     public func begin(
         _ verb: Verb, for receiver: any ReplyReceiver, tag: UInt64, timeoutMilliseconds: UInt32, placement: UInt64 = 0,
@@ -99,7 +99,7 @@ extension PeerLink {
         return outcome
     }
 
-    /// Who waits in the place of `receiver` for an answer that this link gets, where the request is traced.
+    /// Wraps `receiver` so that the response from this link is recorded in the trace.
     package func traced(_ receiver: any ReplyReceiver, _ trace: RequestTrace, _ verb: Verb) -> any ReplyReceiver {
         TracedReceiver(receiver, trace, verb, from: traceText)
     }

@@ -1,15 +1,15 @@
 package import Environment
 package import Primitives
 
-/// One thing that has happened on a node while it did its part of a traced request.
+/// An event that a node recorded while it worked on a traced request.
 ///
 ///     events := count u16 · event*
 ///     event  := time i64 · elapsed u32 · host length u8 (4 or 16) · host · port u16
 ///             · thread (u16 length · bytes) · activity (u16 length · bytes)
 package struct TraceEvent: Equatable, Sendable {
-    /// By the wall clock of the node, since 1970.
+    /// The node's wall-clock time since 1970.
     package let wallMicroseconds: Int64
-    /// Since the node heard of the request.
+    /// The time since the node received the request.
     package let elapsedMicroseconds: UInt32
     /// The internode address of the node.
     package let source: SocketAddress
@@ -26,7 +26,7 @@ package struct TraceEvent: Equatable, Sendable {
         self.activity = activity
     }
 
-    /// What is kept of a statement or a reason, in bytes of UTF-8.
+    /// Longer texts are truncated to this many UTF-8 bytes.
     private static let textByteCount = 4_096
 
     package static func write(_ events: [TraceEvent], to writer: inout ByteWriter) {

@@ -1,7 +1,7 @@
 import Environment
 import Primitives
 
-/// Waits for the answer to a traced message in somebody's place, and adds to the trace what comes with it.
+/// Wraps the receiver of a traced request, and adds the response and its events to the trace.
 ///
 /// Confined to its loop.
 final class TracedReceiver: ReplyReceiver {
@@ -19,7 +19,7 @@ final class TracedReceiver: ReplyReceiver {
     }
 
     deinit {
-        // Also when the message was taken back, or the node stops.
+        // This also covers an abandoned message and a node shutdown.
         trace.messageEnded()
     }
 
@@ -41,12 +41,12 @@ final class TracedReceiver: ReplyReceiver {
 }
 
 extension SocketAddress? {
-    /// As operators know it from other stores: with a slash before it.
+    /// The address with a leading slash, as Cassandra prints it.
     var traceText: String { map { "/\($0)" } ?? "an unknown address" }
 }
 
 extension Verb {
-    /// What traces call messages: the names that Cassandra has for them.
+    /// Cassandra's name for the verb, which traces use.
     package var traceName: String {
         switch self {
         case .mutation, .forwardedMutation, .checkedMutation, .checkedForwardedMutation: "MUTATION"

@@ -1,12 +1,12 @@
 import CLZ4
 package import Primitives
 
-/// LZ4 blocks, as the payloads of frames and in archive segments.
+/// LZ4 block compression for frame payloads and archive segments.
 package enum FrameCompression {
-    /// The most that LZ4 can expand one byte to.
+    /// The maximum expansion ratio of LZ4 decompression.
     private static let maximumExpansion = 255
 
-    /// Appends the compressed form; nothing when there is none.
+    /// Appends the compressed bytes, or nothing if compression fails.
     package static func compress(_ source: UnsafeRawBufferPointer, _ target: inout ByteWriter) {
         guard source.count <= Int(Int32.max) else { return }
         let bound = Int(LZ4_compressBound(Int32(source.count)))
@@ -19,7 +19,7 @@ package enum FrameCompression {
         }
     }
 
-    /// Fills `target` with exactly `byteCount` bytes; false when `block` is not the compressed form of as many.
+    /// Decompresses `block` into `target`. Returns false unless the result is exactly `byteCount` bytes.
     package static func decompress(_ block: UnsafeRawBufferPointer, byteCount: Int, _ target: inout ByteWriter) -> Bool
     {
         target.removeAll()

@@ -1,29 +1,29 @@
 package import Environment
 package import Primitives
 
-/// A step of reading a greeting.
+/// The result of parsing a handshake message.
 package enum HandshakeStep<Value> {
     case needMore
     case complete(Value, consumed: Int)
-    /// Not a greeting: the connection is closed without a word.
+    /// Not a handshake message. The connection is closed without a response.
     case malformed
 }
 
-/// The first thing on a connection: who calls, and whom (docs/formats/internode.md, Greeting).
+/// The first message on a connection, which identifies both ends (docs/formats/internode.md, Greeting).
 package struct Hello: Equatable, Sendable {
     /// `MRTI`.
     static let magic: UInt32 = 0x4D52_5449
 
-    /// What the sender's cluster writes: whoever does not know that much cannot be talked to.
+    /// The format version that the sender's cluster writes. The receiver must support it.
     package var written: Formats
-    /// The newest that the sender knows.
+    /// The newest version that the sender supports.
     package var known: Formats
     package var lane: Lane
     package var clusterName: String
-    /// Zero when the sender is of no cluster yet.
+    /// Zero if the sender does not belong to a cluster yet.
     package var clusterID: UUID
     package var sender: NodeID
-    /// Who is to answer; `.none` for whoever is there.
+    /// The expected receiver, or `.none` for any node.
     package var wanted: NodeID
     /// The sender's internode address.
     package var address: SocketAddress
@@ -94,9 +94,9 @@ package struct Hello: Equatable, Sendable {
     }
 }
 
-/// What the node that was called says of itself.
+/// The response of a node that accepts a connection.
 package struct Welcome: Equatable, Sendable {
-    /// The newest formats that both know.
+    /// The newest format version that both nodes support.
     package var formats: Formats
     package var node: NodeID
     package var clusterID: UUID
@@ -110,7 +110,7 @@ package struct Welcome: Equatable, Sendable {
     }
 }
 
-/// Why two nodes do not talk.
+/// Why a handshake was rejected.
 package struct HandshakeRefusal: Error, Equatable, Sendable {
     package static let otherCluster: UInt8 = 1
     package static let wrongNode: UInt8 = 2
@@ -127,7 +127,7 @@ package struct HandshakeRefusal: Error, Equatable, Sendable {
     }
 }
 
-/// The second thing on a connection.
+/// The response to a `Hello`.
 package enum HandshakeAnswer: Equatable, Sendable {
     case welcome(Welcome)
     case refusal(HandshakeRefusal)
@@ -184,8 +184,8 @@ package enum HandshakeAnswer: Equatable, Sendable {
     }
 }
 
-/// What both greetings travel in: magic u32 │ byte count of all u16 │ fields │ CRC-32C u32. Releases to come may add
-/// fields at the end, which this one passes over.
+/// The framing of both handshake messages: magic u32 │ total byte count u16 │ fields │ CRC-32C u32. Later releases may
+/// append fields, which this release ignores.
 private enum Envelope {
     static let maximumByteCount = 4_096
     private static let headByteCount = 6
@@ -207,7 +207,7 @@ private enum Envelope {
         writer.write(sum)
     }
 
-    /// The fields of the greeting at the front of `bytes`.
+    /// Returns the fields of the handshake message at the start of `bytes`.
     static func find(_ magic: UInt32, _ bytes: UnsafeRawBufferPointer) -> HandshakeStep<UnsafeRawBufferPointer> {
         for index in 0..<min(4, bytes.count)
         where bytes[index] != UInt8(truncatingIfNeeded: magic >> UInt32(24 - index * 8)) {

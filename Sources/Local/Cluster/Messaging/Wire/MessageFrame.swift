@@ -1,24 +1,24 @@
 package import Primitives
 
-/// Frames: runs of messages, checked and perhaps compressed as one (docs/formats/internode.md, Frames).
+/// A frame is a run of messages, checksummed and optionally compressed as a unit (docs/formats/internode.md, Frames).
 ///
 ///     payload length u32 │ uncompressed length u32 │ CRC-32C of these u32 │ CRC-32C of the payload u32 │ payload
 package enum MessageFrame {
     package static let headerByteCount = 16
-    /// A frame that has as much is ended, and the next message begins another.
+    /// A frame that reaches this size is finished, and the next message starts a new one.
     package static let fullByteCount = 64 << 10
-    /// Smaller frames are not worth the time of the compressor.
+    /// Smaller frames are not worth compressing.
     package static let compressedFromByteCount = 512
 
-    /// Begins a frame and returns where: room for its header.
+    /// Reserves space for a frame header and returns its offset.
     package static func begin(in writer: inout ByteWriter) -> Int {
         let start: Int = writer.count
         writer.writeZeros(headerByteCount)
         return start
     }
 
-    /// Ends the frame that begins at `start`: compresses it if that is asked for and makes it smaller, and fills in its
-    /// header.
+    /// Finishes the frame at `start` and fills in its header. Compresses the payload if that is requested and makes it
+    /// smaller.
     ///
     /// Hot: once per flush of a link.
     package static func end(
@@ -50,7 +50,7 @@ package enum MessageFrame {
     }
 }
 
-/// What is wrong with the bytes of a connection.
+/// Why the bytes from a connection are malformed.
 package enum FrameFault: Equatable, Sendable {
     case headerChecksum
     case payloadChecksum
@@ -58,15 +58,15 @@ package enum FrameFault: Equatable, Sendable {
     case tooLarge(byteCount: Int, limit: Int)
     case damagedCompression
     case damagedMessage
-    /// A request came where only answers do.
+    /// A request arrived on a connection that carries only responses.
     case unexpectedRequest
 }
 
-/// Cuts the bytes of a connection into frames.
+/// Splits the bytes of a connection into frames.
 ///
-/// Owned by a connection; it never reads a socket. A payload that is not compressed is handed out where it lies in the
-/// caller's buffer, one that is in memory of the reader, until the next call. Nothing is allocated for a frame before its
-/// header has been checked, and never more than the limit.
+/// A connection owns it, and it never reads a socket. An uncompressed payload points into the caller's buffer. A
+/// decompressed one points into the reader's memory and is valid until the next call. Nothing is allocated for a frame
+/// before its header is validated, and never more than the limit.
 package struct FrameReader: ~Copyable {
     package enum Step {
         case needMore

@@ -1,28 +1,28 @@
 package import Primitives
 
-/// What stands before the body of each message (docs/formats/internode.md, Messages).
+/// The header of an internode message (docs/formats/internode.md, Messages).
 ///
 ///     length u32 │ verb u8 │ flags u8 │ 0 u16 │ id u64 │ epoch u64 │ clock i64 │ timeout u32 │ body
 ///
-/// The length counts what follows it.
+/// The length counts the bytes after the length field.
 package struct MessageHeader: Equatable, Sendable {
     package static let byteCount = 36
     package static let response: UInt8 = 1
     package static let failure: UInt8 = 2
-    /// The body begins with the session of a trace, or with what an answer tells of it.
+    /// The body starts with a trace session ID or, in a response, with trace events.
     package static let traced: UInt8 = 4
 
-    /// Of the whole message, with this header.
+    /// The size of the message, including this header.
     package var messageByteCount: Int
-    /// A number that may be of no verb that this version knows.
+    /// May be a verb that this release does not know.
     package var verbNumber: UInt8
     package var flags: UInt8
-    /// What the answer is to carry; 0 when none is wanted.
+    /// The ID that the response must carry, or 0 for a one-way message.
     package var id: UInt64
-    /// The sender's, and its hybrid clock in microseconds.
+    /// The sender's epoch, and its hybrid clock in microseconds.
     package var epoch: UInt64
     package var clock: Int64
-    /// What was left of the request's time when it was sent; nothing in a response.
+    /// The request's remaining timeout when it was sent. Zero in a response.
     package var timeoutMilliseconds: UInt32
 
     package var isResponse: Bool { flags & MessageHeader.response != 0 }
@@ -41,7 +41,7 @@ package struct MessageHeader: Equatable, Sendable {
         self.timeoutMilliseconds = timeoutMilliseconds
     }
 
-    /// Reads the header of the message at `offset`; nil when no writer makes such a one, or it is not whole.
+    /// Reads the header of the message at `offset`. Returns nil if the message is invalid or incomplete.
     ///
     /// Hot: once per message.
     package init?(_ payload: UnsafeRawBufferPointer, at offset: Int) {
@@ -61,7 +61,7 @@ package struct MessageHeader: Equatable, Sendable {
         self.epoch = UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 16, as: UInt64.self))
         self.clock = Int64(bigEndian: bytes.loadUnaligned(fromByteOffset: 24, as: Int64.self))
         self.timeoutMilliseconds = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 32, as: UInt32.self))
-        // A failure that is no response, or a flag that nobody has defined.
+        // Reject undefined flags, and the failure flag on a request.
         let kind: UInt8 = flags & ~MessageHeader.traced
         guard kind == 0 || kind == MessageHeader.response || kind == 3 else { return nil }
     }
@@ -80,7 +80,7 @@ package struct MessageHeader: Equatable, Sendable {
         writer.take(room)
     }
 
-    /// Ends the message that begins at `start` with what has been written; returns its length.
+    /// Finishes the message at `start` by filling in its length. Returns the message size.
     package static func end(in writer: inout ByteWriter, from start: Int) -> Int {
         let byteCount: Int = writer.count &- start
         writer.overwrite(UInt32(truncatingIfNeeded: byteCount &- 4), at: start)
@@ -91,7 +91,7 @@ package struct MessageHeader: Equatable, Sendable {
     static let timeoutOffset = 32
 }
 
-/// What the body of a failure holds: code u16 │ the reason in UTF-8.
+/// The body of a failure response: code u16 │ the reason in UTF-8.
 package enum FailureBody {
     package static let reasonByteCount = 4_096
 
@@ -102,7 +102,7 @@ package enum FailureBody {
         writer.writeUTF8(prefix)
     }
 
-    /// Reads a failure; what cannot be read becomes an empty one, since the request has failed either way.
+    /// Decodes a failure. An undecodable one becomes empty, because the request has failed either way.
     package static func read(_ body: RawSpan) -> (code: UInt16, reason: String) {
         var reader = ByteReader(body)
         guard let code = try? reader.readUInt16() else { return (0, "") }
@@ -112,18 +112,18 @@ package enum FailureBody {
     }
 }
 
-/// Codes of failures that the messages themselves make; the codes of verbs are smaller.
+/// The failure codes of the messaging layer. The codes that verbs define are smaller.
 package enum TransportFailure {
-    /// Nobody carries out the verb.
+    /// No handler is registered for the verb.
     package static let noHandler: UInt16 = 0xFF01
     /// The handler failed in a way that its verb has no code for.
     package static let handlerFailed: UInt16 = 0xFF02
-    /// The node works on as much as it may.
+    /// The node is overloaded.
     package static let overloaded: UInt16 = 0xFF03
-    /// The message is larger than any may be.
+    /// The message exceeds the size limit.
     package static let tooLarge: UInt16 = 0xFF04
-    /// The request was planned by a placement that is too old: data has moved since then.
+    /// The request was routed by a stale placement, and data has moved since.
     package static let stalePlacement: UInt16 = 0xFF05
-    /// Added to the code of a refusal of the connection.
+    /// Added to the code of a `HandshakeRefusal`.
     package static let refusedConnection: UInt16 = 0xFF80
 }
