@@ -6,25 +6,25 @@ import Primitives
 import Storage
 import Synchronization
 
-/// Keeps every range verified, in the background: each node those of which it is the first replica that is up, and those
-/// in which it knows that writes were missed.
+/// Repairs all ranges continuously in the background. Each node repairs the ranges of which it is the first live
+/// replica, and those in which it knows that writes were missed.
 ///
-///     tick ─▶ candidates ─▶ RepairSchedule ─▶ RepairSession ─▶ watermark, marks cleared
+///     tick ─▶ candidates ─▶ RepairSchedule ─▶ RepairSession ─▶ watermark raised, missed-write marks cleared
 ///
-/// One range at a time. Where nothing has changed since, nothing is read.
+/// It repairs one range at a time. Data that is unchanged since the last repair is not read again.
 package final class ContinuousRepair: Sendable {
     package struct Options: Sendable, Hashable {
-        /// (`continuous_repair`)
+        /// `continuous_repair`.
         package var isEnabled = true
-        /// Within which every range is verified once (`continuous_repair_window`).
+        /// The period within which every range is verified once (`continuous_repair_window`).
         package var window: Duration = .seconds(24 * 3_600)
-        /// How often it is looked what there is to do.
+        /// The interval between checks for work.
         package var tick: Duration = .seconds(5)
 
         package init() {}
     }
 
-    /// What it stands on.
+    /// The dependencies of continuous repair.
     package struct Parts: Sendable {
         package var host: Host
         package var local: NodeID
@@ -32,9 +32,9 @@ package final class ContinuousRepair: Sendable {
         package var liveness: Liveness
         package var watermarks: RepairWatermarks
         package var missed: MissedWrites
-        /// All tables of the present schema that are to be verified.
+        /// Returns the tables of the current schema that must be verified.
         package var tables: @Sendable () -> [RepairTable]
-        /// The present members; nil before the node has any.
+        /// Returns the current topology, or nil before the node has one.
         package var topology: @Sendable () -> Topology?
 
         package init(
@@ -53,7 +53,7 @@ package final class ContinuousRepair: Sendable {
         }
     }
 
-    /// What happened since the start.
+    /// Totals since startup.
     package struct Counters: Sendable, Hashable {
         package var rangesVerified = 0
         package var rangesFailed = 0
@@ -69,7 +69,7 @@ package final class ContinuousRepair: Sendable {
         var counters = Counters()
         var running: RepairTarget?
         var cancellation: RepairCancellation?
-        /// Not before which second a range is tried again, by its table and end.
+        /// The earliest time, in seconds, at which each range may be retried.
         var notBefore: [RangeKey: Int64] = [:]
         /// When an attempt last ended without verifying a range, within the last window.
         var failedAt: [RangeKey: Int64] = [:]
@@ -81,9 +81,9 @@ package final class ContinuousRepair: Sendable {
         var range: RingRange
     }
 
-    /// After how long a range that failed is tried again.
+    /// The retry delay for a range that failed.
     private static let retrySeconds: Int64 = 60
-    /// After how long a range is looked at again in which writes were missed just now.
+    /// The delay before repairing a range again in which writes were missed during its repair.
     private static let markSeconds: Int64 = 10
 
     private let parts: Parts
@@ -102,9 +102,9 @@ package final class ContinuousRepair: Sendable {
 
     private static func seconds(_ duration: Duration) -> Int64 { max(1, duration.components.seconds) }
 
-    // MARK: Life and switches
+    // MARK: Lifecycle and settings
 
-    /// Begins. Once, when the node has its schema.
+    /// Starts the background task. Called once, after the node has loaded its schema.
     package func start() {
         let started: any BackgroundWork = parts.host.background.run("continuous repair", on: parts.host.loops[0]) {
             [self] in await run()
@@ -112,7 +112,7 @@ package final class ContinuousRepair: Sendable {
         shared.withLock { $0.work = started }
     }
 
-    /// Ends it, without waiting for what it has asked other nodes: they may be slow, and this one stops.
+    /// Stops the task without waiting for outstanding requests, because slow peers must not delay the shutdown.
     package func stop() async {
         let running = shared.withLock { shared in
             shared.isEnabled = false
@@ -136,7 +136,7 @@ package final class ContinuousRepair: Sendable {
 
     private func run() async {
         var lastEndNanoseconds: UInt64?
-        // Nodes that were started together do not all begin together.
+        // The jitter keeps nodes that started together from repairing at the same time.
         let jitter: Double = Double(parts.host.entropy.next() >> 11) * 0x1p-53
         var wait: Duration = tick * (0.5 + jitter)
         var round = Round()
@@ -157,7 +157,7 @@ package final class ContinuousRepair: Sendable {
             let seconds: Int64 = parts.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)
             if wasMissed {
-                // Missed ranges may never run out, so a scheduled range whose time has come goes between two of them.
+                // Missed ranges may never run out, so a scheduled range that is due goes between two of them.
                 wasMissed = false
                 wait = .milliseconds(50)
             } else {
@@ -180,20 +180,20 @@ package final class ContinuousRepair: Sendable {
         }
     }
 
-    /// What has become known since the last time is written.
+    /// Persists the watermarks and missed-write marks.
     private func save() async {
         do throws(MetadataError) {
             try await parts.watermarks.save()
             try await parts.missed.save()
         } catch {
-            // It is tried again at the next tick; until then tombstones stay longer after a restart.
+            // Retry at the next tick. Until then, a restart only means that tombstones are kept longer.
         }
     }
 
     // MARK: Choosing
 
-    /// The ranges that are due, those verified longest ago first. With many tables there are many ranges, so that they are
-    /// not looked through each time.
+    /// The ranges that are due, least recently verified first. They are cached, because many tables make too many
+    /// ranges to scan on every tick.
     private struct Round {
         private static let lifeNanoseconds: UInt64 = 60_000_000_000
         static let limit = 256
@@ -246,7 +246,7 @@ package final class ContinuousRepair: Sendable {
         return round
     }
 
-    /// The ranges of the tables in which writes were missed, which are looked through ten times a second while that is mended.
+    /// Caches the ranges of tables with missed writes, which are scanned ten times a second while they are repaired.
     private struct Plans {
         static let tableLimit = 64
 
@@ -254,7 +254,7 @@ package final class ContinuousRepair: Sendable {
         var targets: [RepairTable: [RepairTarget]] = [:]
     }
 
-    /// The parts of ranges in which this node knows that writes were missed.
+    /// Returns the subranges in which this node knows that writes were missed.
     private func missedCandidates(_ topology: Topology, _ plans: inout Plans) -> [RepairSchedule.Candidate] {
         let known: [RepairTable: [RepairTarget]] = plans.topology === topology ? plans.targets : [:]
         plans = Plans(topology: topology)
@@ -299,7 +299,7 @@ package final class ContinuousRepair: Sendable {
 
     // MARK: Verifying
 
-    /// - Parameter cuts: where many ranges follow each other at once.
+    /// - Parameter cuts: lets ranges that are repaired in quick succession share a flush.
     private func verify(_ target: RepairTarget, _ cuts: RepairCuts? = nil) async {
         let cancellation = RepairCancellation()
         shared.withLock { shared in
@@ -319,7 +319,7 @@ package final class ContinuousRepair: Sendable {
             }
         } catch { failure = error }
         let now: Int64 = parts.host.time.wallSeconds
-        // What was marked a moment ago may have been missed after the cut.
+        // A write that was marked a moment ago may have been missed after the cut.
         let isStillMissed: Bool = target.range.tokens.map { parts.missed.contains(target.table.id, $0) } ?? false
         shared.withLock { shared in
             shared.running = nil
@@ -333,7 +333,7 @@ package final class ContinuousRepair: Sendable {
                 shared.notBefore[key] = now + ContinuousRepair.retrySeconds
             } else {
                 shared.counters.rangesVerified += 1
-                // Without a cut its owners change, and it is as it was.
+                // No cut means that the range's owners are changing, so its watermark is unchanged.
                 if cut == nil {
                     shared.notBefore[key] = now + ContinuousRepair.retrySeconds
                 } else {
@@ -343,9 +343,9 @@ package final class ContinuousRepair: Sendable {
         }
     }
 
-    // MARK: What operators see
+    // MARK: Status
 
-    /// How the ranges stand of which this node has a copy, by keyspace, table and range.
+    /// Returns the status of the ranges that this node replicates, by keyspace, table and range.
     package func status() -> [RangeStatus] {
         guard let topology = parts.topology() else { return [] }
         let now: Int64 = parts.host.time.wallSeconds
@@ -379,7 +379,7 @@ package final class ContinuousRepair: Sendable {
 }
 
 extension RepairTarget {
-    /// The same replicas, for a part of the range.
+    /// Returns a target with the same replicas for a subrange.
     func part(_ range: RingRange) -> RepairTarget {
         RepairTarget(
             table: table, range: range, replicas: replicas, shares: shares, isComplete: isComplete,

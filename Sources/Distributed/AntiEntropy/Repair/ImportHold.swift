@@ -7,9 +7,9 @@ import Synchronization
 
 /// Keeps replicas from purging the tombstones of a table while it is imported, however long that takes.
 ///
-/// An import writes rows that are older than tombstones which the replicas have already: those of its other files, and those
-/// that clients write meanwhile. It also voids the table's repair watermarks, since its rows are older than they are and do not
-/// reach all replicas at once.
+/// An import writes rows that may be older than tombstones that the replicas already have, from its other SSTables or
+/// from concurrent client writes. It also voids the table's repair watermarks, because its rows are older than the
+/// watermarks and do not reach all replicas at the same time.
 package final class ImportHold: Sendable {
     private static let tick: Duration = .seconds(5)
     private static let renewalNanoseconds: UInt64 = 30_000_000_000
@@ -37,7 +37,7 @@ package final class ImportHold: Sendable {
         self.peers = peers
     }
 
-    /// Returns once this node and all peers that answer hold the table. Unless this throws, `end` must follow.
+    /// Returns once this node and all peers that respond hold the table. Unless this throws, `end` must follow.
     package func begin() async throws {
         watermarks.holds.begin(table)
         watermarks.noteImport(table)
@@ -61,12 +61,12 @@ package final class ImportHold: Sendable {
     /// Releases the tables of an import. Repairs and rows are dated in whole seconds, so it waits until a repair's cut cannot
     /// share a second with the last row.
     package static func end(_ holds: [ImportHold]) async {
-        // A cancelled import must release its tables too.
+        // A canceled import must release its tables too.
         try? await holds.first?.host.time.sleep(for: .seconds(1))
         for hold in holds { await hold.end() }
     }
 
-    /// Releases the table. The lease of a peer that does not hear of it expires.
+    /// Releases the table. If a peer misses the release, its lease expires.
     package func end() async {
         let work: (any BackgroundWork)? = renewal.withLock { $0 }
         work?.cancel()
@@ -76,7 +76,7 @@ package final class ImportHold: Sendable {
         _ = await send(isHeld: false, to: peers())
     }
 
-    /// Asks the peers that have no recent lease, including those that have just come up.
+    /// Requests a lease from the peers that have no recent one, including those that have just come up.
     private func renew() async {
         let now: UInt64 = host.time.monotonicNanoseconds
         let known: [NodeID: UInt64] = confirmed.withLock { $0 }
@@ -96,7 +96,7 @@ package final class ImportHold: Sendable {
         }
         var answered: [NodeID] = []
         for (node, request) in zip(nodes, requests) {
-            // A node that does not answer takes no rows either, and is asked again at the next tick.
+            // A node that does not respond receives no rows either. It is retried at the next tick.
             if (try? await request.value()) != nil { answered.append(node) }
         }
         return answered

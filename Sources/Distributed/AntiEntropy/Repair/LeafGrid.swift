@@ -1,16 +1,17 @@
 package import Cluster
 package import DataModel
 
-/// How a run of tokens is cut into leaves: by the borders of 2^`depth` equal parts of the whole ring, and by its own ends.
+/// The division of a token range into Merkle tree leaves: at the boundaries of 2^`depth` equal parts of the whole ring,
+/// and at the range's own ends.
 ///
-/// All replicas cut alike, and whoever asks about a part of a run later asks about the same leaves.
+/// All replicas compute the same leaves, and a later request for a subrange uses the same leaves too.
 package struct LeafGrid: Hashable, Sendable {
     package let tokens: ClosedRange<Token>
     package let depth: UInt8
 
-    /// Partitions that a leaf is meant to have.
+    /// The target number of partitions per leaf.
     package static let partitionsPerLeaf = 32
-    /// Leaves of one run of tokens.
+    /// The maximum number of leaves per token range.
     package static let leafLimit = 1 << 15
     package static let deepest: UInt8 = 48
 
@@ -21,13 +22,12 @@ package struct LeafGrid: Hashable, Sendable {
 
     private var shift: UInt64 { 64 - UInt64(depth) }
 
-    /// The number of a token's part of the ring.
+    /// Returns the index of the part of the ring that contains a token.
     private func cell(_ token: Token) -> UInt64 { depth == 0 ? 0 : token.ordinal >> shift }
 
-    /// How many leaves there are.
     package var leafCount: UInt64 { cell(tokens.upperBound) - cell(tokens.lowerBound) + 1 }
 
-    /// The leaves, ascending, without gaps: at most `limit` of them.
+    /// Returns at most `limit` leaves, in order and without gaps.
     package func leaves(limit: Int = LeafGrid.leafLimit) -> [ClosedRange<Token>] {
         var leaves: [ClosedRange<Token>] = []
         var first: Token = tokens.lowerBound
@@ -41,9 +41,9 @@ package struct LeafGrid: Hashable, Sendable {
         return leaves
     }
 
-    /// The grid for a run of tokens with about so many partitions.
+    /// Returns the grid for a token range with about `partitionCount` partitions.
     ///
-    /// - Parameter known: the depth of leaves that a replica knows already, which saves reading when it is about right.
+    /// - Parameter known: the depth at which a replica has cached leaves. It is used if close enough, to avoid reading.
     package static func fitting(
         _ tokens: ClosedRange<Token>, partitionCount: Double, known: UInt8? = nil
     ) -> LeafGrid {
@@ -59,7 +59,7 @@ package struct LeafGrid: Hashable, Sendable {
         return grid
     }
 
-    /// The depth of the grid that a leaf is a whole part of; nil when it is none.
+    /// Returns the depth at which a leaf is exactly one part of the ring, or nil if there is no such depth.
     package static func depth(ofPart leaf: ClosedRange<Token>) -> UInt8? {
         let width: UInt64 = leaf.upperBound.ordinal - leaf.lowerBound.ordinal
         if width == .max { return 0 }
@@ -70,7 +70,7 @@ package struct LeafGrid: Hashable, Sendable {
 }
 
 extension RingRange {
-    /// The tokens of a range that does not wrap; nil when there are none.
+    /// The tokens of a range that does not wrap, or nil if it is empty.
     package var tokens: ClosedRange<Token>? {
         let last: Token = end == .minimum ? .maximum : end
         guard start < last else { return nil }
@@ -84,7 +84,7 @@ extension RingRange {
             through: tokens.upperBound == .maximum ? .minimum : tokens.upperBound)
     }
 
-    /// What this range, which does not wrap, has in common with another one, which may.
+    /// Returns the intersection of this range, which must not wrap, with one that may.
     package func intersection(_ other: RingRange) -> [RingRange] {
         guard let own = tokens else { return [] }
         return other.unwrapped.compactMap { part in

@@ -3,18 +3,18 @@ import DataModel
 import Primitives
 import Synchronization
 
-/// The range repairs in which this process has taken part from their cut on, and that it may therefore vouch for.
+/// The range repairs that this process has taken part in since their cut (the initial flush), and so may vouch for.
 ///
-/// Nothing of it is durable, on purpose: a replica that restarts during a repair may have lost rows and tombstones that the
-/// repair found or put in its memory.
+/// This is deliberately not persisted. A replica that restarts during a repair may have lost rows and tombstones that
+/// the repair found in its memtables or wrote to them.
 final class OpenRepairs: Sendable {
     struct Repair {
         /// The generation of the table's purge holds at the cut; nil if the table was held.
         let holdGeneration: Int?
         let startedAtNanoseconds: UInt64
-        /// The same on the wall clock, for comparison with watermarks.
+        /// The start time on the wall clock, for comparison with watermarks.
         var startedAtSeconds: Int64 = .min
-        /// Whether rows were compared one by one, which includes those in memory. Leaves cover SSTables only.
+        /// Whether rows were compared one by one, which includes memtables. Leaf hashes cover only SSTables.
         var hasComparedRows = false
     }
 
@@ -24,7 +24,7 @@ final class OpenRepairs: Sendable {
         let session: UInt64?
     }
 
-    /// Partial and failed repairs never end here. Beyond this many, the older half is forgotten.
+    /// Partial and failed repairs are never removed by `end`. At this count, the older half is evicted.
     static let countLimit = 4_096
 
     private let repairs = Mutex<[Key: Repair]>([:])
@@ -36,14 +36,14 @@ final class OpenRepairs: Sendable {
                 repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
             }
             let key = Key(coordinator: coordinator, place: place, session: session)
-            // Older releases name no session, so this may replace a repair that is still running.
+            // Older releases send no session, so this may replace a repair that is still running.
             let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
             repairs[key] = repair
             repairs[key]?.hasComparedRows = hasComparedRows
         }
     }
 
-    /// Notes that rows are compared in a part of a range.
+    /// Records that rows are compared in a subrange.
     func noteRows(in part: RepairPlace, of coordinator: NodeID) {
         repairs.withLock { repairs in
             let keys: [Key] = repairs.keys.filter { key in
@@ -58,7 +58,7 @@ final class OpenRepairs: Sendable {
         repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] }
     }
 
-    /// When a coordinator last began a repair of a token; nil if none is open.
+    /// Returns when a coordinator last started a repair that covers a token, or nil if none is open.
     func latestStartSeconds(at token: Token, in table: UUID, of coordinator: NodeID) -> Int64? {
         repairs.withLock { repairs in
             repairs.filter { key, _ in

@@ -5,10 +5,10 @@ import Environment
 package import Primitives
 import Synchronization
 
-/// The tables whose tombstones this node must keep for now, because older rows that they cover may still be on their way.
+/// The tables whose tombstones this node must keep for now, because older rows that they shadow may still arrive.
 ///
-/// A stream or an import on this node holds a table until it ends. An import on another node holds it with a lease, which
-/// survives a restart of this node and expires if the importing node dies.
+/// A stream or an import on this node holds a table until it ends. An import on another node holds it with a lease,
+/// which survives a restart of this node and expires if the importing node dies.
 package final class PurgeHolds: Sendable {
     /// How long a lease lasts unless it is renewed.
     package static let leaseSeconds: Int64 = 300
@@ -25,7 +25,7 @@ package final class PurgeHolds: Sendable {
     }
 
     private static let magic: UInt32 = 0x4D4C_5248
-    /// Stands for the holders from before a restart, which are not stored. Their lease can only expire.
+    /// Represents the holders from before a restart, whose IDs are not stored. Their lease can only expire.
     private static let formerHolders: UUID = UUID(high: 0, low: 0)
 
     private let tables = Mutex<[UUID: Holds]>([:])
@@ -36,7 +36,7 @@ package final class PurgeHolds: Sendable {
         self.expiries = expiries
     }
 
-    /// Reads the leases of former processes. On loop 0.
+    /// Loads the leases from before the restart. Must be called on loop 0.
     static func open(directory: String, disk: any Disk) async -> PurgeHolds {
         PurgeHolds(await TokenSecondsRecord.open(name: "purge-holds", magic: magic, directory: directory, disk: disk))
     }
@@ -53,7 +53,7 @@ package final class PurgeHolds: Sendable {
         tables.withLock { $0[table]?.localCount -= 1 }
     }
 
-    /// Grants, renews or, with nil, ends the lease of an import; durable when this returns. On loop 0.
+    /// Grants, renews or, with nil, ends the lease of an import. Durable on return. Must be called on loop 0.
     func setLease(_ table: UUID, holder: UUID, untilSeconds: Int64?, nowSeconds: Int64) async throws(MetadataError) {
         let stored: Int64 = expiries[table]?.seconds(of: .minimum) ?? TokenSeconds.never
         let last: Int64? = tables.withLock { tables in
@@ -78,7 +78,7 @@ package final class PurgeHolds: Sendable {
         nowSeconds < expiry && expiry <= nowSeconds &+ 2 * PurgeHolds.leaseSeconds
     }
 
-    /// A number that is the same at two times only if the table was not held in between; nil while it is held.
+    /// Returns a number that is the same at two times only if the table was not held in between. Nil while it is held.
     func generation(of table: UUID, nowSeconds: Int64) -> Int? {
         isHeld(table, nowSeconds: nowSeconds) ? nil : tables.withLock { $0[table]?.generation ?? 0 }
     }
@@ -87,13 +87,14 @@ package final class PurgeHolds: Sendable {
         tables.withLock { $0[table, default: Holds()].importEndSeconds = seconds }
     }
 
-    /// Whether an import of a table has ended after a second. One that seems to end in the future was noted with a wrong clock.
+    /// Whether an import of a table ended after `seconds`. An end in the future comes from a wrong clock and is
+    /// ignored.
     func hasImportEnded(of table: UUID, afterSeconds seconds: Int64, nowSeconds: Int64) -> Bool {
         let end: Int64 = tables.withLock { $0[table]?.importEndSeconds ?? .min }
         return seconds < end && end <= nowSeconds
     }
 
-    /// Forgets the leases of tables that are not among these.
+    /// Discards the leases of tables that are not in `known`.
     func keep(only known: Set<UUID>) {
         expiries.keep(only: known)
     }

@@ -3,9 +3,8 @@ import DataModel
 import Primitives
 import Synchronization
 
-/// When the replicas of tables have last written to files what they had in memory of them, all at once. Ranges that are
-/// compared soon after each other share a cut, so that a table that is written meanwhile is not spread over one small file
-/// for each range.
+/// When each replica last flushed a whole table for repair. Such a flush is a *cut*. Ranges that are compared in quick
+/// succession share a cut, so that a table under write load does not get one small SSTable per range.
 package final class RepairCuts: Sendable {
     private struct Key: Hashable {
         let table: UUID
@@ -17,12 +16,13 @@ package final class RepairCuts: Sendable {
         let atNanoseconds: UInt64
     }
 
-    /// What was written later is not compared, so that a cut is not used for long.
+    /// A cut expires quickly, because later writes are not compared.
     private static let lifeNanoseconds: UInt64 = 10_000_000_000
 
     private let cuts = Mutex<[Key: Cut]>([:])
 
-    /// As of when all that some replicas have of a table is in files, in seconds since 1970; nil when that is too long ago.
+    /// Returns the time, in seconds since 1970, up to which all `replicas` have flushed a table. Nil if a cut has
+    /// expired.
     func recent(_ table: UUID, _ replicas: [NodeID], nowNanoseconds now: UInt64) -> Int64? {
         cuts.withLock { cuts in
             var oldest = Int64.max
@@ -36,11 +36,11 @@ package final class RepairCuts: Sendable {
         }
     }
 
-    /// Replicas have written all that they had of a table.
+    /// Records that replicas have flushed a table.
     ///
     /// - Parameters:
-    ///   - seconds: since 1970, before they were asked to.
-    ///   - now: of the monotonic clock, then.
+    ///   - seconds: the wall-clock time, since 1970, before the flush was requested.
+    ///   - now: the monotonic time at the same moment.
     func note(_ table: UUID, _ replicas: [NodeID], asOfSeconds seconds: Int64, atNanoseconds now: UInt64) {
         cuts.withLock { cuts in
             cuts = cuts.filter { now &- $0.value.atNanoseconds < RepairCuts.lifeNanoseconds }

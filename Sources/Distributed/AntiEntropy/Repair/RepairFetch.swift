@@ -1,26 +1,26 @@
 import Cluster
 import Primitives
 
-/// Fetches versions of rows from one replica, also a row that is larger than a message may be.
+/// Fetches row versions from one replica, including rows that exceed the message size limit.
 ///
-///     repairFetch ─▶ too large? ─▶ several units: the caller asks for them one by one
-///                                  one unit: repairFetchPart, until the whole answer is here
+///     repairFetch ─▶ too large? ─▶ several units: the caller requests them one by one
+///                                  one unit: repairFetchPart, until the response is complete
 ///
-///     part request := offset u64 · fetch        part := byte count of the answer u64 · its CRC-32C u32 · bytes
+///     part request := offset u64 · fetch        part := byte count of the response u64 · its CRC-32C u32 · bytes
 struct RepairFetch: Sendable {
-    /// How often a row may change while its parts are fetched.
+    /// The number of attempts to fetch a row that keeps changing between its parts.
     private static let attemptLimit = 4
 
     let messenger: any Messenger
     let node: NodeID
     let timeout: Duration
 
-    /// Returns the answer to a fetch; empty when its first entry is too large and has several units.
+    /// Returns the response to a fetch. It is empty if the first entry is too large and has several units.
     func run(_ request: FetchRequest) async throws -> [UInt8] {
         do throws(MessageFailure) {
             return try await messenger.request(.repairFetch, request.encoded(), to: node, timeout: timeout)
         } catch {
-            // Only replicas that know `repairFetchPart` refuse with this code.
+            // Only replicas that support `repairFetchPart` reject with this code.
             guard case .refused(_, let code, _) = error, code == RepairReplica.refusesTooLarge else { throw error }
         }
         guard let first = request.entries.first, first.unitCount == 1 else { return [] }
@@ -32,7 +32,7 @@ struct RepairFetch: Sendable {
             node, code: RepairReplica.refusesFailure, reason: "A very large row keeps changing while it is fetched")
     }
 
-    /// Nil when the parts do not belong to one version of the row.
+    /// Fetches a response in parts. Returns nil if the row changed between them.
     private func parts(of body: [UInt8]) async throws -> [UInt8]? {
         var answer: [UInt8] = []
         while true {
@@ -48,7 +48,7 @@ struct RepairFetch: Sendable {
         }
     }
 
-    /// Encodes the part of an answer that begins at an offset.
+    /// Encodes the part of a response that starts at `offset`.
     static func part(of answer: [UInt8], at offset: UInt64, byteLimit: Int) -> [UInt8] {
         var writer = ByteWriter(capacity: 12)
         writer.write(UInt64(answer.count))

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Where a preview has found replicas to differ: tables, ranges, nodes and sample keys. A pure value.
+/// The differences that a preview repair has found: tables, ranges, nodes and sample keys. A pure value.
 ///
 /// A *row* here is a unit of comparison: a row, or the head of a partition.
 package struct RepairFindings: Hashable, Sendable {
@@ -24,16 +24,16 @@ package struct RepairFindings: Hashable, Sendable {
         package let table: RepairTable
         package var rowCount: Int = 0
         package var nodes: [NodeID: Disagreement] = [:]
-        /// All ranges that differ, including those that `ranges` has no room for.
+        /// The number of ranges that differ, including those that did not fit in `ranges`.
         package var rangeCount: Int = 0
         package var ranges: [DifferingRange] = []
         /// Distinct partition keys.
         package var sampleKeys: [[UInt8]] = []
     }
 
-    /// Keys per table. Each table also lists this many ranges, whatever `rangeLimit` says.
+    /// The number of sample keys per table. Each table may also list this many ranges, regardless of `rangeLimit`.
     package static let sampleLimit: Int = 5
-    /// Listed ranges of all tables together.
+    /// The maximum number of listed ranges across all tables.
     package static let rangeLimit: Int = 1_000
 
     package private(set) var tables: [DifferingTable] = []

@@ -6,7 +6,7 @@ package import Primitives
 import Storage
 import Synchronization
 
-/// How a repair stands, or how it has ended.
+/// The progress or the result of a repair.
 package struct RepairReport: Sendable, Hashable {
     package enum State: String, Sendable {
         case running
@@ -26,12 +26,12 @@ package struct RepairReport: Sendable, Hashable {
     package var failedRangeCount = 0
     /// Ranges among the done ones whose watermark did not rise, so that their tombstones stay.
     package var unverifiedRangeCount = 0
-    /// Of all ranges, from 0 to 1.
+    /// The completed fraction of all ranges, from 0 to 1.
     package var doneShare: Double = 0
     package var counts = RepairCounts()
-    /// One for each range that was not repaired: its table, the range and why; at most `failureLimit`.
+    /// One line per range that was not repaired, with its table and the reason. At most `failureLimit`.
     package var failures: [String] = []
-    /// The same by their reasons.
+    /// The failures, grouped by reason.
     package var obstacles: [RepairObstacle] = []
     /// Ranges among the done ones that were repaired before the repair was resumed.
     package var resumedRangeCount: Int = 0
@@ -41,7 +41,7 @@ package struct RepairReport: Sendable, Hashable {
 
     package static let failureLimit = 100
 
-    /// How long the rest takes if it goes on like this; nil before that can be said.
+    /// The estimated remaining time at the current rate, or nil if it is too early to estimate.
     package var remainingMilliseconds: Int64? {
         let ownShare: Double = doneShare - Double(resumedRangeCount) / Double(max(1, rangeCount))
         guard state == .running, ownShare > 0.001 else { return nil }
@@ -56,9 +56,9 @@ package struct RepairContinuation: Sendable {
     let plan: @Sendable () -> RepairPlan?
 
     /// - Parameters:
-    ///   - earlier: what was done before the interruption.
-    ///   - epoch: of the cluster's metadata.
-    ///   - plan: for the current ring and schema; nil to keep the last one.
+    ///   - earlier: the progress before the interruption.
+    ///   - epoch: returns the current metadata epoch.
+    ///   - plan: returns the plan for the current ring and schema, or nil to keep the last one.
     package init(
         after earlier: RepairProgress, epoch: @escaping @Sendable () -> UInt64?,
         plan: @escaping @Sendable () -> RepairPlan?
@@ -69,7 +69,7 @@ package struct RepairContinuation: Sendable {
     }
 }
 
-/// One repair that an operator, or the node itself, has asked for: all its ranges, some at a time.
+/// One repair that an operator or the node has requested. It repairs its ranges a few at a time.
 package final class RepairJob: Sendable {
     private struct State {
         var report: RepairReport
@@ -79,14 +79,14 @@ package final class RepairJob: Sendable {
         var continuation: RepairContinuation?
         /// The ranges of the plan that were not done when it was adopted.
         var targets: [RepairTarget] = []
-        /// For each of those, how much of it is done.
+        /// The completed fraction of each target.
         var done: [Double] = []
         var next = 0
         /// The metadata epoch in which the plan was last checked.
         var epoch: UInt64?
         var planCount: Int = 0
 
-        /// Starts on what is left of a plan. Ranges that have failed get another attempt.
+        /// Starts on the remainder of a plan. Ranges that have failed get another attempt.
         mutating func adopt(_ plan: RepairPlan, earlier: RepairProgress) {
             let finished: [RepairTarget] = plan.targets.filter { progress.contains($0) }
             self.plan = plan
@@ -103,7 +103,7 @@ package final class RepairJob: Sendable {
         }
     }
 
-    /// After this many plans the last one stays, and ranges whose replicas change fail.
+    /// After this many plans, the last one is kept, and ranges whose replicas change fail.
     private static let planLimit: Int = 256
 
     package let id: UUID
@@ -113,7 +113,7 @@ package final class RepairJob: Sendable {
     private let cuts = RepairCuts()
     private let parts: RepairCoordinator.Parts
     private let startedAtNanoseconds: UInt64
-    /// Told of each range when it has ended.
+    /// Called for each range when it has finished.
     private let ended: @Sendable (RepairedRange) async -> Void
 
     init(
@@ -137,10 +137,9 @@ package final class RepairJob: Sendable {
 
     private var continuation: RepairContinuation? { state.withLock { $0.continuation } }
 
-    /// The ranges that are done; empty for a repair without a continuation.
+    /// The ranges that are done. Empty for a repair without a continuation.
     package var progress: RepairProgress { state.withLock { $0.progress } }
 
-    /// How it stands.
     package var report: RepairReport {
         let now: UInt64 = parts.host.time.monotonicNanoseconds
         return state.withLock { state in
@@ -153,12 +152,12 @@ package final class RepairJob: Sendable {
         }
     }
 
-    /// Ends it at its next step; what was repaired stays.
+    /// Cancels the repair at its next step. Ranges that were repaired stay repaired.
     package func cancel() {
         cancellation.cancel()
     }
 
-    /// Repairs all ranges. On loop 0.
+    /// Repairs all ranges. Must be called on loop 0.
     func run() async {
         repeat {
             await repairUntilEpochChanges()
@@ -189,7 +188,7 @@ package final class RepairJob: Sendable {
         }
         for worker in workers {
             do { try await worker.value() } catch {
-                // The work throws nothing; a node that stops ends it.
+                // The work itself does not throw, so the node is stopping.
                 cancellation.cancel()
             }
         }
@@ -280,17 +279,17 @@ package final class RepairJob: Sendable {
     }
 }
 
-/// Begins repairs on this node and knows those that run and the last that have ended.
+/// Starts repairs on this node, and tracks the running and the recently finished ones.
 package final class RepairCoordinator: Sendable {
-    /// What repairs stand on.
+    /// The dependencies of repairs.
     package struct Parts: Sendable {
         package var host: Host
         package var local: NodeID
         package var messenger: any Messenger
         package var liveness: Liveness
-        /// Where this node knows that writes were missed.
+        /// The ranges in which this node knows that writes were missed.
         package var missed: MissedWrites?
-        /// What people call a node.
+        /// Returns the display name of a node.
         package var name: @Sendable (NodeID) -> String
 
         package init(
@@ -309,7 +308,7 @@ package final class RepairCoordinator: Sendable {
     package let parts: Parts
     private let jobs = Mutex<[RepairJob]>([])
 
-    /// Repairs that have ended and are still known.
+    /// The number of finished repairs that are remembered.
     package static let keptCount = 32
     package static let runningLimit = 8
 
@@ -317,12 +316,12 @@ package final class RepairCoordinator: Sendable {
         self.parts = parts
     }
 
-    /// Begins a repair of what `plan` names; it runs in the background.
+    /// Starts a repair of `plan` in the background.
     ///
     /// - Parameters:
     ///   - continuation: nil for a repair that keeps its plan and cannot be resumed.
-    ///   - ended: told of each range when it has ended.
-    ///   - finished: told when all have.
+    ///   - ended: called for each range when it has finished.
+    ///   - finished: called when all ranges have finished.
     package func start(
         _ options: RepairOptions, _ plan: RepairPlan, continuation: RepairContinuation? = nil,
         ended: @escaping @Sendable (RepairedRange) async -> Void = { _ in },
@@ -348,26 +347,26 @@ package final class RepairCoordinator: Sendable {
         return job
     }
 
-    /// All that are known, the oldest first (`repair_admin list`).
+    /// Returns the reports of all tracked repairs, oldest first (`repair_admin list`).
     package func reports() -> [RepairReport] { jobs.withLock { $0 }.map(\.report) }
 
     package func report(_ id: UUID) -> RepairReport? {
         jobs.withLock { $0.first { $0.id == id } }?.report
     }
 
-    /// Ends a repair; false when there is no such one that runs.
+    /// Cancels a repair. Returns false if no such repair is running.
     package func cancel(_ id: UUID) -> Bool {
         guard let job = jobs.withLock({ $0.first { $0.id == id } }), job.report.state == .running else { return false }
         job.cancel()
         return true
     }
 
-    /// Ends all repairs: the node stops.
+    /// Cancels all repairs, at shutdown.
     package func stop() {
         for job in jobs.withLock({ $0 }) { job.cancel() }
     }
 
-    /// A time-based identifier, as the history of repairs has them.
+    /// Returns a time-based UUID, as the repair history uses.
     private func makeID() -> UUID {
         let ticks = UInt64(bitPattern: parts.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch)
         return .timeBased(timestamp: ticks, low: parts.host.entropy.next())

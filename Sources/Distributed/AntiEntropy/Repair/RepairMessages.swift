@@ -4,7 +4,7 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// Which data a step of a repair is about: a table and a run of tokens.
+/// The table and token range that a repair step covers.
 ///
 ///     place := table (16) · first token i64 · last token i64
 package struct RepairPlace: Hashable, Sendable {
@@ -45,9 +45,9 @@ extension HashFrame {
     }
 }
 
-/// What a repair asks of a replica, and what it answers.
+/// The repair requests to a replica, and their responses.
 ///
-///     cut     := place · extent u8 · [session u64]       → partitions u64 · depth u8 (255: nothing is known)
+///     cut     := place · extent u8 · [session u64]       → partitions u64 · depth u8 (255: no cached leaves)
 ///                                                          · [watermark i64]
 ///     leaves  := place · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
 ///                                                          · count u32 · (low u64 · high u64 · units u64)*
@@ -62,7 +62,7 @@ extension HashFrame {
 package enum RepairMessage {
     package struct Cut: Equatable, Sendable {
         package var partitionCount: UInt64
-        /// How deep the leaves are cut that the replica knows; nil when it knows none.
+        /// The grid depth of the replica's cached leaves, or nil if it has none.
         package var depth: UInt8?
         /// The replica's smallest watermark in the range; nil from older releases.
         var watermarkSeconds: Int64?
@@ -91,11 +91,11 @@ package enum RepairMessage {
 
 }
 
-/// Asks a replica to write to files what is compared there.
+/// Asks a replica to flush the data that will be compared.
 package struct CutRequest: Equatable, Sendable {
-    /// What is in memory and has to be in files.
+    /// How much must be flushed.
     package enum Extent: UInt8, Sendable {
-        /// Nothing: a cut before this one was soon enough.
+        /// Nothing, because an earlier cut is recent enough.
         case nothing
         case range
         case table
@@ -208,11 +208,11 @@ extension HashedLeaves {
     }
 }
 
-/// A request for the hashes of units.
+/// A request for the hashes of units, which are rows and partition heads.
 package struct UnitsRequest: Equatable, Sendable {
     package var place: RepairPlace
     package var frame: HashFrame
-    /// Where the page before has ended.
+    /// Where the previous page ended.
     package var mark: ReadMark?
 
     package init(place: RepairPlace, frame: HashFrame, after mark: ReadMark? = nil) {
@@ -237,25 +237,25 @@ package struct UnitsRequest: Equatable, Sendable {
         self.mark = try reader.readUInt8() == 0 ? nil : try ReadMark(from: &reader)
     }
 
-    /// The read that the page is made of.
+    /// The read that produces the page.
     var command: ReadCommand {
         let whole = ReadCommand(partitions: PartitionRange(place.tokens))
         return mark.map { whole.after($0) } ?? whole
     }
 }
 
-/// What all owners of a range are told once they were equal.
+/// The notification that all owners of a range receive once they were found to be in sync.
 package struct RepairMark: Hashable, Sendable {
     package var place: RepairPlace
-    /// Tombstones from before this second are on all of them.
+    /// All owners have the tombstones from before this second.
     package var watermarkSeconds: Int64
-    /// When the comparison began.
+    /// When the comparison started.
     package var cutSeconds: Int64
-    /// Who was equal then.
+    /// The replicas that were in sync at that time.
     package var owners: [NodeID]
-    /// Whether all of them have agreed that they are the owners, the only ones, and that nothing is about to change it.
+    /// Whether all of them have confirmed that they are exactly the range's owners and that no change is pending.
     package var isFinal: Bool
-    /// That of the repair's `CutRequest`.
+    /// The session of the repair's `CutRequest`.
     var session: UInt64?
 
     package init(
@@ -302,7 +302,7 @@ package struct RepairMark: Hashable, Sendable {
         self.session = reader.isAtEnd ? nil : try reader.readUInt64()
     }
 
-    /// The mark as a replica takes it: a coordinator whose clock is ahead must not vouch for deletes that come later.
+    /// Clamps the mark to a replica's clock. A coordinator whose clock is ahead must not vouch for future deletes.
     package func bounded(nowSeconds: Int64) -> RepairMark {
         guard cutSeconds > nowSeconds else { return self }
         let (ahead, isAbsurd) = cutSeconds.subtractingReportingOverflow(nowSeconds)
@@ -313,15 +313,15 @@ package struct RepairMark: Hashable, Sendable {
     }
 }
 
-/// Units of one partition whose versions are wanted.
+/// The units of one partition whose versions are requested.
 package struct UnitEntry: Hashable, Sendable {
     package var token: Token
     package var key: [UInt8]
     package var hasHead: Bool
-    /// Ascending.
+    /// Sorted.
     package var rows: [[UInt8]]
 
-    /// Rows of one entry, so that no answer has to be much larger than its limit.
+    /// The maximum number of rows per entry, so that a response need not exceed its size limit by much.
     package static let rowLimit = 16
 
     package init(token: Token, key: [UInt8], hasHead: Bool, rows: [[UInt8]]) {
@@ -331,7 +331,7 @@ package struct UnitEntry: Hashable, Sendable {
         self.rows = rows
     }
 
-    /// The entries for some differences, in their order.
+    /// Groups differences into entries, preserving their order.
     package static func entries(of differences: [UnitDifference]) -> [UnitEntry] {
         var entries: [UnitEntry] = []
         for difference in differences {
@@ -404,9 +404,9 @@ package struct FetchRequest: Equatable, Sendable {
     }
 }
 
-/// Mutations one after the other.
+/// The encoding of a sequence of mutations.
 package enum Fragments {
-    /// Bytes after which no further one is added.
+    /// No further mutation is added beyond this size.
     package static let byteLimit = 1 << 20
 
     static func write(_ mutation: [UInt8], to writer: inout ByteWriter) {
@@ -420,14 +420,15 @@ package enum Fragments {
         return found
     }
 
-    /// What a replica has fetched, and the last truncation of the table that it had finished before.
+    /// Decodes a fetch response: the mutations, and the replica's last completed truncation of the table before the
+    /// fetch.
     static func fetched(_ bytes: [UInt8]) throws(DecodingError) -> (truncation: Int64, fragments: [[UInt8]]) {
         var reader = ByteReader(bytes.span.bytes)
         let truncation: Int64 = try reader.readInt64()
         return (truncation, try read(&reader))
     }
 
-    /// What a replica is sent to write.
+    /// Encodes a request to apply mutations.
     static func apply(_ mutations: ArraySlice<[UInt8]>, of span: TruncationSpan, to table: UUID) -> [UInt8] {
         var writer = ByteWriter(capacity: 32 + mutations.reduce(0) { $0 + $1.count + 4 })
         writer.write(table.high)
@@ -437,7 +438,7 @@ package enum Fragments {
         return writer.array()
     }
 
-    /// How many rows a mutation brings; a head alone counts as one.
+    /// Returns the number of rows in a mutation. A partition head alone counts as one.
     static func rowCount(_ mutation: [UInt8]) -> Int {
         do throws(DecodingError) {
             var reader = try MutationReader(mutation.span.bytes)

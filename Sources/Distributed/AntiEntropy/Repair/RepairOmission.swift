@@ -1,4 +1,4 @@
-/// Why a repair leaves out a keyspace, or some of its ranges.
+/// Why a repair skips a keyspace or some of its ranges.
 package struct RepairOmission: Hashable, Sendable {
     package enum Cause: String, Sendable {
         case singleReplica = "single_replica"
@@ -11,7 +11,7 @@ package struct RepairOmission: Hashable, Sendable {
 
     package let keyspace: String
     package let cause: Cause
-    /// The ranges of all its tables.
+    /// The number of skipped ranges, summed over the keyspace's tables.
     package var rangeCount: Int
 
     package var reason: String {

@@ -2,16 +2,16 @@ package import Cluster
 package import DataModel
 import Storage
 
-/// What an operator wants repaired, and how (`nodetool repair`).
+/// The options of `nodetool repair`.
 package struct RepairOptions: Hashable, Sendable {
     package enum Kind: String, CaseIterable, Sendable {
-        /// What is known to be unchanged is not read again.
+        /// Data that is known to be unchanged is not read again.
         case incremental
-        /// Everything is read.
+        /// All data is read.
         case full
         /// Differences are counted, and nothing is changed.
         case preview
-        /// Everything is read and held against what was known of it, and nothing is changed.
+        /// All data is read and checked against its cached hashes, and nothing is changed.
         case validate
     }
 
@@ -20,19 +20,19 @@ package struct RepairOptions: Hashable, Sendable {
     package var tables: [String] = []
     package var kind = Kind.incremental
     package var parallelism = RepairManner.Parallelism.parallel
-    /// Only ranges of which this node is the primary replica (`-pr`); with `datacenters`, the first one there.
+    /// Only ranges of which this node is the primary replica (`-pr`), or with `datacenters` the first replica there.
     package var isPrimaryOnly = false
     /// All ranges, whichever nodes replicate them (`--cluster`).
     package var isClusterWide: Bool = false
     /// Only these tokens (`-st`, `-et`).
     package var range: RingRange?
-    /// Only replicas in these data centres (`--in-dc`); empty for all.
+    /// Only replicas in these datacenters (`--in-dc`); empty for all.
     package var datacenters: [String] = []
     /// Only these replicas (`--in-hosts`); empty for all.
     package var hosts: [NodeID] = []
-    /// Whether replicas that are down are left out (`--force`).
+    /// Whether replicas that are down are skipped (`--force`).
     package var isForced = false
-    /// How many ranges are repaired at the same time (`-j`).
+    /// The number of ranges that are repaired concurrently (`-j`).
     package var jobCount = 1
 
     package static let jobLimit = 4
@@ -56,13 +56,13 @@ package struct RepairOptions: Hashable, Sendable {
     fileprivate func includes(datacenter: String) -> Bool { datacenters.isEmpty || datacenters.contains(datacenter) }
 }
 
-/// Why a repair was not begun.
+/// Why a repair was not started.
 package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     case unknownDatacenter(String)
     case localDatacenterMissing(String)
     case unknownHost(NodeID)
     case localHostMissing
-    /// A part of the replicas would not see the ranges for which they are the primary ones.
+    /// With only a subset of the replicas, the primary ranges of the others would be missed.
     case primaryOfSome
     case primaryOfCluster
     case tooManyJobs(limit: Int)
@@ -83,13 +83,13 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Which ranges a repair consists of, and who takes part in each. A pure value.
+/// The ranges of a repair and the replicas that take part in each. A pure value.
 package struct RepairPlan: Hashable, Sendable {
-    /// In the order of tables, then of ranges.
+    /// Ordered by table, then by range.
     package private(set) var targets: [RepairTarget] = []
     package private(set) var omissions: [RepairOmission] = []
 
-    /// - Parameter isAlive: who is up: with `isForced` the others are left out.
+    /// - Parameter isAlive: whether a node is up. With `isForced`, nodes that are down are skipped.
     package init(
         _ options: RepairOptions, tables: [RepairTable], topology: Topology, local: NodeID,
         isAlive: (NodeID) -> Bool
@@ -104,14 +104,14 @@ package struct RepairPlan: Hashable, Sendable {
         }
     }
 
-    /// All ranges of a table that several nodes have, with all their replicas.
+    /// Plans all ranges of a table that have several replicas, with all their replicas.
     package init(everythingOf table: RepairTable, topology: Topology) throws(RepairRefusal) {
         var options = RepairOptions(keyspace: table.keyspace)
         options.range = .wholeRing
         try self.init(options, tables: [table], topology: topology, local: .none) { _ in true }
     }
 
-    /// The same without the ranges that are done.
+    /// Returns the plan without the ranges that are done.
     package func remainder(after progress: RepairProgress) -> RepairPlan {
         var rest: RepairPlan = self
         rest.targets.removeAll { progress.contains($0) }
@@ -170,8 +170,8 @@ package struct RepairPlan: Hashable, Sendable {
         if !options.isClusterWide, !options.hosts.isEmpty, !options.hosts.contains(local) { throw .localHostMissing }
     }
 
-    /// Whether a range is one of those that a command to this node is about: those it holds; with tokens named, whoever
-    /// holds them.
+    /// Whether the command selects a range: one that this node replicates, or any range if tokens or `--cluster` are
+    /// given.
     private static func isWanted(_ placed: PlacedRange, _ options: RepairOptions, _ local: NodeID) -> Bool {
         if options.isPrimaryOnly {
             let set: ReplicaSet = placed.replicas
@@ -181,7 +181,7 @@ package struct RepairPlan: Hashable, Sendable {
         return options.isClusterWide || options.range != nil || placed.replicas.containsNatural(local)
     }
 
-    /// Nil when there is nobody to compare with.
+    /// Returns nil if fewer than two replicas are selected.
     private static func target(
         _ table: RepairTable, _ range: RingRange, _ set: ReplicaSet, _ options: RepairOptions,
         _ shares: [NodeID: Double], _ isAlive: (NodeID) -> Bool
@@ -200,7 +200,7 @@ package struct RepairPlan: Hashable, Sendable {
             datacenters: positions.map { set.datacenter(at: $0) })
     }
 
-    /// Who has some tokens; nil when not all of them have the same owners, or when that is about to change.
+    /// Returns the owners of a token range, or nil if they differ within it or are about to change.
     package static func owners(of tokens: ClosedRange<Token>, in placement: Placement) -> Set<NodeID>? {
         var owners: Set<NodeID>?
         for placed in placement.scanRanges where placed.range.tokens?.overlaps(tokens) == true {

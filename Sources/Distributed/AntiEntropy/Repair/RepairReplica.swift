@@ -5,31 +5,31 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// This node as a replica that takes part in repairs, its own and those of others.
+/// The replica side of repairs, whether this node or another one coordinates them.
 ///
-///     cut ─▶ flush what is in memory of the range      leaves ─▶ hash trees ─▶ (files)      units ─▶ memory and files
-///     fetch ─▶ versions of units       apply ─▶ log and memory, durable       mark ─▶ watermark of the range
+///     cut ─▶ flush the range's memtables      leaves ─▶ hash trees ─▶ (SSTables)      units ─▶ memtables and SSTables
+///     fetch ─▶ versions of units      apply ─▶ commit log and memtable, durable      mark ─▶ watermark of the range
 ///
-/// What is asked for is not trusted: limits are this node's own.
+/// Requests are not trusted, so this node applies its own limits.
 package final class RepairReplica: Sendable {
     package static let refusesMalformed: UInt16 = 1
     package static let refusesFailure: UInt16 = 2
     package static let refusesUnknownTable: UInt16 = 3
-    /// The first entry of a fetch does not fit into one answer.
+    /// The first entry of a fetch does not fit in one response.
     package static let refusesTooLarge: UInt16 = 4
 
-    /// Answers to a mark. Older releases take everything but `agreed` for a refusal.
+    /// The response to a mark. Older releases treat everything except `agreed` as a rejection.
     enum MarkAnswer: UInt8 {
         /// This replica knows of other owners, or of pending ones.
         case otherOwners = 0
         case agreed = 1
-        /// It has restarted since the cut, or a stream or an import has brought it rows.
+        /// The replica has restarted since the cut, or has received rows from a stream or an import.
         case cannotVouch = 2
     }
 
-    /// How long a replica hashes before it answers with what it has.
+    /// How long a replica hashes before it responds with a partial result.
     private static let turn: Duration = .seconds(2)
-    /// Leaves in one answer.
+    /// The maximum number of leaves per response.
     package static let leafLimit = 4_096
 
     private let node: NodeReplica
@@ -44,11 +44,11 @@ package final class RepairReplica: Sendable {
     private let open = OpenRepairs()
 
     /// - Parameters:
-    ///   - fragmentByteLimit: larger fragments are fetched in parts; well below the limit of a message.
-    ///   - purgedBefore: up to which second the grace period of a table lets tombstones go.
-    ///   - isReplica: whether this node is a replica, or a pending one, of all of some tokens of a table.
-    ///   - owners: who has some tokens of a table, as far as this node knows; nil when not all of them have the same
-    ///     owners, or when that is about to change.
+    ///   - fragmentByteLimit: larger fragments are fetched in parts. It is well below the message size limit.
+    ///   - purgedBefore: the second before which a table's grace period allows tombstones to be purged.
+    ///   - isReplica: whether this node is a natural or pending replica of an entire token range of a table.
+    ///   - owners: the owners of a token range of a table, as far as this node knows. Nil if they differ within the
+    ///     range or are about to change.
     package init(
         node: NodeReplica, engine: StorageEngine, watermarks: RepairWatermarks, missed: MissedWrites? = nil, host: Host,
         fragmentByteLimit: Int = 24 << 20, purgedBefore: @escaping @Sendable (UUID) -> Int64 = { _ in .min },
@@ -66,7 +66,7 @@ package final class RepairReplica: Sendable {
         self.host = host
     }
 
-    /// Has this node do its part. Called once, before messages come.
+    /// Registers the handlers of the repair verbs. Called once, before messages arrive.
     package func register(on messenger: any Messenger) {
         handle(.repairCut, messenger) { replica, message in try await replica.cut(message.body, message.sender) }
         handle(.repairLeaves, messenger) { replica, message in try await replica.leaves(message.body) }
@@ -99,15 +99,15 @@ package final class RepairReplica: Sendable {
         }
     }
 
-    /// The table on a shard, on its loop.
+    /// Returns a shard's store of a table. Must be called on the shard's loop.
     private static func table(_ id: UUID, _ shard: ReplicaShard) throws(ReplicaError) -> TableStore {
         guard let table = shard.store.table(id) else { throw .unknownTable(id) }
         return table
     }
 
-    /// Refuses tokens in which this replica has lost data. It may have lost tombstones too, and a repair would spread the rows
-    /// that they covered; and its cached hashes still describe what it had. A former replica refuses too: it has missed the
-    /// deletions since, and their tombstones may be purged.
+    /// Rejects ranges in which this replica has lost data. It may have lost tombstones too, so a repair would spread
+    /// the rows that they shadowed. Its cached hashes also still describe the lost data. A former replica rejects too,
+    /// because it has missed later deletions whose tombstones may be purged.
     private func requireSound(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
         try requireReplica(table, tokens)
         guard engine.health.incompleteRanges(of: table).intersects(tokens) else { return }
@@ -123,7 +123,8 @@ package final class RepairReplica: Sendable {
             reason: "It is no longer a replica of this range, because the ring has changed; run the repair again")
     }
 
-    /// Refuses rows that a paused coordinator may have fetched before a cleanup, or before a deletion that is purged by now.
+    /// Rejects rows that a paused coordinator may have fetched before a cleanup, or before a deletion that is purged by
+    /// now.
     private func requireCurrent(_ table: UUID, _ token: Token, from coordinator: NodeID) throws(Refusal) {
         let tokens: ClosedRange<Token> = token...token
         try requireReplica(table, tokens)
@@ -134,7 +135,7 @@ package final class RepairReplica: Sendable {
         // A node that has become the only replica purges without repairs.
         let watermark: Int64 =
             present.count == 1 ? now : watermarks.highestWatermark(table: table, token: token, nowSeconds: now)
-        // A repair that is not open began before a restart, and nothing tells what was purged since.
+        // A repair that is not open started before a restart, and there is no record of what was purged since.
         let start: Int64? = open.latestStartSeconds(at: token, in: table, of: coordinator)
         if let start, start >= watermark { return }
         guard start ?? .min < purgedBefore(table) else { return }
@@ -145,7 +146,7 @@ package final class RepairReplica: Sendable {
 
     // MARK: Comparing
 
-    /// Writes what is in memory to files, whose hashes are compared from then on.
+    /// Flushes the memtables, because leaf hashes are computed from SSTables.
     private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
         let place: RepairPlace = request.place
@@ -176,7 +177,7 @@ package final class RepairReplica: Sendable {
         return answer.encoded()
     }
 
-    /// Writes a table's memtables to files if anything of a range is in them.
+    /// Flushes a table if its memtables have any data in the range.
     private func flush(_ table: UUID, _ tokens: ClosedRange<Token>) async throws {
         for shard in PartitionRange(tokens).shards(node.slices) {
             let isUnflushed: Bool = try await node.run(on: shard) { shard in
@@ -212,7 +213,7 @@ package final class RepairReplica: Sendable {
             answer.wrongCount += part.wrongCount
             answer.readByteCount += part.readByteCount
             doneCount = min(doneCount, start + part.hashes.count)
-            // The leaves of later shards come after those that are missing.
+            // The result must have no gaps, and the leaves of later shards follow the missing ones.
             if part.hashes.count < wanted.count { break }
         }
         answer.hashes.removeLast(all.count - doneCount)
@@ -241,11 +242,11 @@ package final class RepairReplica: Sendable {
 
     // MARK: Exchanging
 
-    /// Answers with a fragment for each entry, until there are enough.
+    /// Responds with one fragment per entry, up to the size limit.
     private func fetch(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try FetchRequest(decoding: body.span.bytes)
         var answer = ByteWriter(capacity: 4_096)
-        // Known before anything is read: what is read is of after it.
+        // Read the truncation first, so that all fetched data postdates it.
         answer.write(node.truncations?.finished(request.table) ?? 0)
         for (index, entry) in request.entries.enumerated() {
             guard let fragment = try await fragment(of: entry, in: request.table, byteLimit: fragmentByteLimit) else {
@@ -258,7 +259,7 @@ package final class RepairReplica: Sendable {
         return answer.array()
     }
 
-    /// Answers with a part of what a fetch of one unit would be answered with. The unit is read again for each part.
+    /// Responds with one part of the fetch response for a single unit. The unit is read again for each part.
     private func fetchPart(_ body: [UInt8]) async throws -> [UInt8] {
         var reader = ByteReader(body.span.bytes)
         let offset: UInt64 = try reader.readUInt64()
@@ -273,7 +274,7 @@ package final class RepairReplica: Sendable {
         return RepairFetch.part(of: answer.array(), at: offset, byteLimit: fragmentByteLimit)
     }
 
-    /// Nil when it has more than `byteLimit` bytes.
+    /// Returns nil if the fragment exceeds `byteLimit`.
     private func fragment(of entry: UnitEntry, in table: UUID, byteLimit: Int) async throws -> [UInt8]? {
         try requireSound(table, entry.token...entry.token)
         return try await node.run(on: node.slices.shard(of: entry.token)) { shard in
@@ -322,14 +323,15 @@ package final class RepairReplica: Sendable {
 
     // MARK: Vouching
 
-    /// Agrees to a watermark, and then notes it. Once all replicas have agreed they may purge tombstones, so this replica agrees
-    /// only if it still has everything that it had or got during the repair, and has it on disk.
+    /// Agrees to a watermark, and records it once it is final. Replicas may purge tombstones after all have agreed.
+    /// This replica therefore agrees only if everything that it had or received during the repair is still present and
+    /// durable.
     private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkAnswer {
         let asked: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = asked.bounded(nowSeconds: host.time.wallSeconds)
         let place: RepairPlace = mark.place
         guard let repair = open.repair(place, of: coordinator, session: mark.session) else { return .cannotVouch }
-        // The coordinator would note it for itself, and so vouch for deletions that came after the cut.
+        // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
         if asked.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {
             try await engine.makeDurable(table: place.table, tokens: place.tokens)
@@ -339,7 +341,7 @@ package final class RepairReplica: Sendable {
         guard let generation = repair.holdGeneration,
             generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
         else { return .cannotVouch }
-        // The generation is that of the request for a cut, which may have reused an earlier flush.
+        // The generation dates from the cut request, which may have reused an earlier flush.
         if watermarks.holds.hasImportEnded(
             of: place.table, afterSeconds: mark.cutSeconds, nowSeconds: host.time.wallSeconds)
         {
@@ -351,13 +353,13 @@ package final class RepairReplica: Sendable {
         let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
         watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
         watermarks.noteCut(place.table, place.tokens, atSeconds: mark.cutSeconds)
-        // Self-healing of other replicas needs the watermark that this one has purged by. Otherwise it is saved a little later.
+        // Self-healing of other replicas needs the watermark that this one purges by. Otherwise saving can wait.
         if former < purgedBefore(place.table) { try await watermarks.save() }
         missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed
     }
 
-    /// Keeps the tombstones of a table for an import on another node, or stops doing so.
+    /// Grants or releases the lease that keeps a table's tombstones during an import on another node.
     private func hold(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try HoldRequest(decoding: body.span.bytes)
         let expiry: Int64? = request.isHeld ? host.time.wallSeconds + PurgeHolds.leaseSeconds : nil
@@ -370,7 +372,7 @@ package final class RepairReplica: Sendable {
     }
 }
 
-/// Reads what one replica has of some units of a partition, as a mutation.
+/// Reads this replica's version of some units of a partition, as a mutation.
 private final class UnitFetch {
     private let entry: UnitEntry
     private var writer: ByteWriter
@@ -381,7 +383,7 @@ private final class UnitFetch {
     init(_ table: UUID, _ entry: UnitEntry, byteLimit: Int) {
         self.byteLimit = byteLimit
         self.entry = entry
-        // Not `.one`: a read of one row may leave out older deletions that change nothing for clients.
+        // Not `.one`, because a single-row read may omit older deletions that do not affect the client's result.
         self.partition = .range(start: .before(entry.token, entry.key), end: .after(entry.token, entry.key))
         let key: [UInt8] = entry.key
         var writer = ByteWriter()
@@ -389,7 +391,7 @@ private final class UnitFetch {
         self.writer = writer
     }
 
-    /// Nil when the mutation would be larger than the limit.
+    /// Returns nil if the mutation would exceed the limit.
     func run(_ table: TableStore) async throws(StorageError) -> [UInt8]? {
         let rows: [ClusteringSlice] = entry.rows.map { .row($0) }
         let head: ReadCursor = table.cursor(
@@ -414,7 +416,7 @@ private final class UnitFetch {
         return writer.count > byteLimit ? nil : writer.array()
     }
 
-    /// Steps to the partition; false when there is none.
+    /// Advances the cursor to the partition. Returns false if there is none.
     private static func isAnything(_ cursor: ReadCursor) async throws(StorageError) -> Bool {
         while true {
             switch try cursor.step() {

@@ -2,22 +2,22 @@ package import Cluster
 import Coordination
 import DataModel
 
-/// Decides which range this node verifies next, and when. A pure value: what is known goes in, a choice comes out.
+/// Decides which range this node verifies next, and when. A pure value.
 ///
-/// Missed ranges come first, then the range that was verified longest ago. Ranges are verified again once half of the
-/// window has passed, a few at a time, so that all are within the window though some replicas are away for a while.
+/// Ranges with missed writes come first, then the least recently verified range. A range is due again after half the
+/// window, and due ranges are paced. All ranges thus stay within the window even if some replicas are down for a while.
 package struct RepairSchedule: Sendable {
-    /// One range that this node is to keep verified.
+    /// A range that this node must keep verified.
     package struct Candidate: Sendable, Hashable {
         package var target: RepairTarget
-        /// When all of it was last verified; `TokenSeconds.never` when it never was.
+        /// When the whole range was last verified, or `TokenSeconds.never`.
         package var verifiedAtSeconds: Int64
         package var isMissed: Bool
         /// Whether all replicas are up.
         package var isPossible: Bool
-        /// Not before this second: it has failed lately.
+        /// The earliest time for a retry after a recent failure.
         package var notBeforeSeconds: Int64
-        /// When an attempt last ended without verifying it.
+        /// When an attempt last ended without verifying the range.
         var failedAtSeconds: Int64?
         /// Whether other missed ranges go first. Lost hints mark every table, and most ranges may be of system tables.
         var isDeferred: Bool { target.table.isSystem || failedAtSeconds != nil }
@@ -40,14 +40,14 @@ package struct RepairSchedule: Sendable {
         self.windowSeconds = max(2, windowSeconds)
     }
 
-    /// How long there is between two ranges, in seconds, so that all are through in half of the window.
+    /// Returns the interval between two ranges, in seconds, at which all of them finish in half the window.
     package func gapSeconds(candidateCount: Int) -> Double {
         Double(windowSeconds) / 2 / Double(max(1, candidateCount))
     }
 
-    /// The index of the next one; nil when none is due.
+    /// Returns the index of the next candidate, or nil if none is due.
     ///
-    /// - Parameter isPaced: whether the gap since the last one has passed; missed ranges do not wait for it.
+    /// - Parameter isPaced: whether the interval since the last range has passed. Missed ranges do not wait for it.
     package func next(_ candidates: [Candidate], nowSeconds: Int64, isPaced: Bool) -> Int? {
         var best: Int?
         for (index, candidate) in candidates.enumerated() {
@@ -80,28 +80,28 @@ package struct RepairSchedule: Sendable {
         age(verifiedAtSeconds, nowSeconds).map { $0 >= windowSeconds / 2 } ?? true
     }
 
-    /// Whether a range was not verified in time.
+    /// Whether a range was not verified within the window.
     ///
-    /// - Parameter madeAtSeconds: since when there is anything to be verified, where nothing was.
+    /// - Parameter madeAtSeconds: the time from which the age of a range that was never verified is counted.
     package func isOverdue(_ verifiedAtSeconds: Int64, madeAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {
         (age(verifiedAtSeconds, nowSeconds) ?? nowSeconds - madeAtSeconds) > windowSeconds
     }
 
-    /// Seconds since a range was verified; nil when it never was.
+    /// Returns the seconds since a range was verified, or nil if it never was.
     package func age(_ verifiedAtSeconds: Int64, _ nowSeconds: Int64) -> Int64? {
         verifiedAtSeconds == TokenSeconds.never ? nil : max(0, nowSeconds - verifiedAtSeconds)
     }
 }
 
-/// How one range of one table stands.
+/// The repair status of one range of one table.
 package struct RangeStatus: Sendable, Hashable {
     package enum State: String, Sendable {
         case current
-        /// It is verified again when its turn comes.
+        /// The range is waiting to be verified again.
         case due
-        /// It was not verified within the window.
+        /// The range was not verified within the window.
         case overdue
-        /// A replica has missed writes of it.
+        /// A replica has missed writes in the range.
         case missed
         case running
     }
@@ -109,12 +109,12 @@ package struct RangeStatus: Sendable, Hashable {
     package var keyspace: String
     package var table: String
     package var range: RingRange
-    /// Nil when it never was.
+    /// Nil if the range was never verified.
     package var verifiedAtSeconds: Int64?
-    /// Tombstones from before this second are on all replicas; nil when there is no such second.
+    /// All replicas have the tombstones from before this second. Nil if the range has no watermark.
     package var watermarkSeconds: Int64?
     package var isMissed: Bool
     package var state: State
-    /// Replicas that are down, without which it cannot be verified.
+    /// The replicas that are down and block the verification.
     package var waitsFor: [NodeID]
 }

@@ -6,13 +6,13 @@ import Primitives
 package import Storage
 import Synchronization
 
-/// How replicas are compared, and what follows.
+/// How a repair compares replicas, and whether it fixes the differences.
 package struct RepairManner: Hashable, Sendable {
-    /// Which replicas hash at the same time.
+    /// Which replicas hash concurrently.
     package enum Parallelism: String, CaseIterable, Sendable {
         case sequential
         case parallel
-        /// One in each data centre.
+        /// One replica per datacenter at a time.
         case datacenterParallel = "dc_parallel"
     }
 
@@ -24,7 +24,7 @@ package struct RepairManner: Hashable, Sendable {
     package init() {}
 }
 
-/// Asks a repair to end.
+/// The cancellation flag of a repair.
 package final class RepairCancellation: Sendable {
     private let flag = Atomic<Bool>(false)
 
@@ -35,20 +35,20 @@ package final class RepairCancellation: Sendable {
     package func cancel() { flag.store(true, ordering: .relaxed) }
 }
 
-/// Makes the replicas of one range of one table equal.
+/// Repairs one range of one table.
 ///
-///     cut (every replica) ─▶ leaves ─▶ differ? ─▶ units ─▶ differ? ─▶ fetch versions ─▶ merge ─▶ apply where less
-///                              └─▶ all equal: nothing was read where the trees are known
+///     cut (flush) ─▶ leaves ─▶ differ? ─▶ units ─▶ differ? ─▶ fetch versions ─▶ merge ─▶ apply where data is missing
+///                      └─▶ all equal: nothing was read where the hash trees are cached
 ///
-/// Both directions at once: every replica gets what it lacks of what all have together. In memory there are the leaves of
-/// one request and a page of units, whatever the size of the table. Used by one task, on one loop.
+/// Every replica receives what it lacks of the union of all replicas. Memory use is bounded by the leaves of one
+/// request and one page of units, regardless of the table size. Used by one task, on one loop.
 package final class RepairSession {
     private static let requestTimeout: Duration = .seconds(600)
-    /// Entries of one fetch.
+    /// The maximum number of entries per fetch.
     private static let entryLimit = 256
     /// Larger mutations are split so that they fit into messages. A replica splits them further to fit its commit log.
     private static let mutationByteLimit = 8 << 20
-    /// How often, and at what interval, replicas are asked again that have not heard of the end of a ring change yet.
+    /// The attempts and the delay for replicas that have not yet learned that a ring change has ended.
     private static let markAttemptLimit = 4
     private static let markPause: Duration = .milliseconds(250)
 
@@ -59,21 +59,21 @@ package final class RepairSession {
     private let host: Host
     private let loop: any Loop
     private let cancellation: RepairCancellation
-    /// Told what has been done since it was told last, and how much of the range is done, from 0 to 1.
+    /// Receives the counts since its last call, and the completed fraction of the range, from 0 to 1.
     private let progress: @Sendable (RepairCounts, Double) -> Void
     private var frame: HashFrame
-    /// Names this repair to the replicas: its start on the monotonic clock.
+    /// Identifies this repair to the replicas. It is the start time on the monotonic clock.
     private let session: UInt64
-    /// Shared with the ranges before and after this one; nil where this is the only one.
+    /// Shared with the other ranges of the repair, or nil if this is the only one.
     private let cuts: RepairCuts?
-    /// All that replicas had then is compared.
+    /// All data that the replicas had at this time is compared.
     private var cutSeconds: Int64
-    /// Mutations that wait to be sent, for each replica.
+    /// The mutations that wait to be sent, by replica.
     private var outgoing: [[[UInt8]]]
     private var outgoingByteCount = 0
-    /// Partitions whose versions differed when they were hashed and not when they were fetched.
+    /// The number of partitions whose versions differed when they were hashed but not when they were fetched.
     private var unresolvedCount = 0
-    /// The oldest of the truncations that each replica had finished when that was fetched.
+    /// By replica: the oldest completed truncation that it reported while the `outgoing` data was fetched.
     private var truncations: [Int: Int64] = [:]
     /// Receives the differences of each page that has any.
     var foundDifferences: (([UnitDifference]) -> Void)?
@@ -99,10 +99,10 @@ package final class RepairSession {
         self.outgoing = target.replicas.map { _ in [] }
     }
 
-    /// Does the work; the replicas were equal, as of its beginning, when it returns, unless this was a preview.
+    /// Runs the repair. On return, the replicas are in sync as of its start, unless this is a preview.
     ///
-    /// - Returns: when what was compared was cut, in seconds since 1970, if all owners of the range are known to be equal as of then; nil
-    ///   when some did not take part, when the owners change, or when what differed could not be brought to anybody.
+    /// - Returns: the time of the cut, in seconds since 1970, if all owners of the range are known to be in sync as of
+    ///   then. Nil if some did not take part, the owners are changing, or a difference could not be resolved.
     @discardableResult
     package func run() async throws(RepairFailure) -> Int64? {
         guard let tokens = target.range.tokens, target.replicas.count > 1 else { return nil }
@@ -131,7 +131,7 @@ package final class RepairSession {
 
     // MARK: Leaves
 
-    /// Has all replicas cut, and says how deep leaves are to be.
+    /// Has all replicas flush, and returns the depth of the leaf grid.
     private func cut(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> UInt8 {
         let now: UInt64 = host.time.monotonicNanoseconds
         let recent: Int64? = self.cuts?.recent(target.table.id, target.replicas, nowNanoseconds: now)
@@ -156,7 +156,7 @@ package final class RepairSession {
             purgeSeconds: purge.comparisonStart(nowSeconds: frame.nowSeconds, watermark: watermark))
         var partitionCount: Double = 0
         for (cut, share) in zip(cuts, target.shares) {
-            // A node has partitions of all its ranges alike.
+            // Assume that a node's partitions are spread evenly over its ranges.
             let part: Double = share > 0 ? min(1, target.range.share / share) : 1
             partitionCount = max(partitionCount, Double(cut.partitionCount) * part)
         }
@@ -179,7 +179,7 @@ package final class RepairSession {
 
     private var everybody: [Int] { Array(target.replicas.indices) }
 
-    /// Who hashes at the same time.
+    /// The groups of replicas that hash concurrently.
     private var turns: [[Int]] {
         switch manner.parallelism {
         case .parallel: return [everybody]
@@ -211,7 +211,7 @@ package final class RepairSession {
 
     // MARK: Units
 
-    /// Compares what replicas have in leaves that differ, page by page, and exchanges what they lack.
+    /// Compares the units of differing leaves page by page, and sends each replica what it lacks.
     private func compare(_ tokens: ClosedRange<Token>) async throws(RepairFailure) {
         let place = RepairPlace(table: target.table.id, tokens: tokens)
         var mark: ReadMark?
@@ -301,7 +301,6 @@ package final class RepairSession {
         }
     }
 
-    /// Brings the replicas what was prepared.
     private func send() async throws(RepairFailure) {
         let span = TruncationSpan(Array(truncations.values))
         let late: Set<Int> = Set(truncations.filter { $0.value < span.newest }.keys)
@@ -309,7 +308,7 @@ package final class RepairSession {
         guard outgoingByteCount > 0 || span.isMixed else { return }
         for index in everybody {
             if outgoing[index].isEmpty, late.contains(index) {
-                // It hears of the truncation that it has missed.
+                // An empty apply notifies the replica of the truncation that it has missed.
                 let body: [UInt8] = Fragments.apply([], of: span, to: target.table.id)
                 _ = try await ask(.repairApply, [index], body) { (_) throws(DecodingError) in }
             }
@@ -334,17 +333,17 @@ package final class RepairSession {
         outgoingByteCount = 0
     }
 
-    /// Tells all replicas up to when they are known to be equal. Who does not hear of it keeps tombstones longer.
+    /// Sends the new watermark to all replicas. A replica that misses it just keeps tombstones longer.
     ///
-    /// - Returns: false when some of them know of other owners, who may have fetched from one of these before it was made
-    ///   equal: nobody is told anything then.
+    /// - Returns: false if a replica cannot vouch, or knows of other owners. Those may have streamed from a replica
+    ///   before it was repaired, so no watermark is set.
     private func mark(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> Bool {
         var mark = RepairMark(
             place: RepairPlace(table: target.table.id, tokens: tokens),
             watermarkSeconds: target.table.purge.watermark(ofCutAt: cutSeconds), cutSeconds: cutSeconds,
             owners: target.replicas, isFinal: false, session: session)
-        // Whoever gives to a new owner knows of the change before it does. So once all agree, all that this repair has
-        // brought to anybody is there before anything is fetched from them.
+        // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this
+        // repair has written is in place before any new owner streams from them.
         for attempt in 1...RepairSession.markAttemptLimit {
             let answers: [RepairReplica.MarkAnswer] = try await send(mark)
             if answers.allSatisfy({ $0 == .agreed }) { break }
@@ -363,9 +362,9 @@ package final class RepairSession {
         }
     }
 
-    // MARK: Asking
+    // MARK: Requests
 
-    /// Asks some replicas the same, all at once, and returns their answers in the same order.
+    /// Sends the same request to several replicas concurrently, and returns their responses in the same order.
     private func ask<Answer: Sendable>(
         _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Answer
     ) async throws(RepairFailure) -> [Answer] {

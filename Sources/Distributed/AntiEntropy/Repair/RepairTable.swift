@@ -2,7 +2,7 @@ package import Cluster
 import DataModel
 package import Primitives
 
-/// A table as repairs see it.
+/// The properties of a table that repair needs.
 package struct RepairTable: Hashable, Sendable {
     package let id: UUID
     package let keyspace: String
@@ -10,10 +10,9 @@ package struct RepairTable: Hashable, Sendable {
     /// The replication map of the keyspace.
     package let replication: [String: String]
     package let purge: TombstonePurge
-    /// Whether it belongs to a system keyspace.
     package var isSystem: Bool = false
 
-    /// When the table was made; nil where its id does not say so, as those of the system's do not.
+    /// The creation time, or nil if the table's ID is not time-based, as with system tables.
     package var madeAtSeconds: Int64? { id.version == 1 ? id.unixMilliseconds / 1_000 : nil }
 
     package init(id: UUID, keyspace: String, name: String, replication: [String: String], purge: TombstonePurge) {
@@ -25,17 +24,17 @@ package struct RepairTable: Hashable, Sendable {
     }
 }
 
-/// One range of one table, and the replicas that are to be made equal.
+/// One range of one table, and the replicas to synchronize.
 package struct RepairTarget: Hashable, Sendable {
     package let table: RepairTable
     /// Does not wrap.
     package let range: RingRange
     package let replicas: [NodeID]
-    /// For each replica, the part of the ring that it holds of the table, from 0 to 1.
+    /// For each replica, the fraction of the ring that it replicates for the table, from 0 to 1.
     package let shares: [Double]
-    /// Whether these are all that own the range, so that equal replicas mean that nothing is missing anywhere.
+    /// Whether these are all owners of the range, so that no data is missing anywhere once they are in sync.
     package let isComplete: Bool
-    /// For each replica, its data centre.
+    /// The datacenter of each replica.
     package let datacenters: [String]
 
     package init(
@@ -51,23 +50,23 @@ package struct RepairTarget: Hashable, Sendable {
     }
 }
 
-/// What repairs have done, added up.
+/// Repair statistics.
 package struct RepairCounts: Hashable, Sendable {
-    /// Rows and heads of partitions that were compared, on all replicas together one each.
+    /// Rows and partition heads that were compared, each counted once across all replicas.
     package var rowsCompared = 0
-    /// Rows and heads of partitions that were brought to a replica.
+    /// Rows and partition heads that were sent to a replica.
     package var rowsStreamed = 0
     package var bytesStreamed = 0
-    /// Rows and heads of partitions of which replicas had different versions.
+    /// Rows and partition heads that differed between replicas.
     package var differences = 0
     /// Bytes of rows that replicas have read to hash them.
     package var bytesRead = 0
-    /// Leaves of which a replica knew something else than its files say.
+    /// Leaves whose cached hash did not match the replica's SSTables.
     package var wrongLeaves = 0
 
     package init() {}
 
-    /// Numbers that come from other nodes may be anything: what is too large stays at the largest.
+    /// Adds with saturation, because counts from other nodes are not trusted.
     package mutating func add(_ other: RepairCounts) {
         RepairCounts.add(other.rowsCompared, to: &rowsCompared)
         RepairCounts.add(other.rowsStreamed, to: &rowsStreamed)
@@ -83,19 +82,19 @@ package struct RepairCounts: Hashable, Sendable {
     }
 }
 
-/// Why a range was not repaired. What was brought over before stays.
+/// Why a range was not repaired. Data that was already sent stays.
 package enum RepairFailure: Error, Hashable, Sendable, CustomStringConvertible {
-    /// A replica could not do its part.
+    /// A replica failed its part of the repair.
     case participant(NodeID, reason: String)
-    /// Replicas that are known to be down; ascending.
+    /// The replicas that are known to be down, sorted.
     case down([NodeID])
     case cancelled
 
     package var description: String { words { $0.description } }
 
-    /// Why, for people.
+    /// Returns a human-readable reason.
     ///
-    /// - Parameter name: what they call a node.
+    /// - Parameter name: returns the display name of a node.
     package func words(_ name: (NodeID) -> String) -> String {
         switch self {
         case .participant(let node, let reason): "node \(name(node)) could not take part: \(reason)"
@@ -106,9 +105,9 @@ package enum RepairFailure: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// One range of a repair that has ended.
+/// The outcome of one range of a repair.
 package struct RepairedRange: Sendable {
-    /// The repair.
+    /// The ID of the repair.
     package let job: UUID
     package let target: RepairTarget
     package let failure: RepairFailure?
@@ -116,19 +115,19 @@ package struct RepairedRange: Sendable {
     package let endedAtMicroseconds: Int64
 }
 
-/// Ranges that were not repaired for one reason.
+/// A reason for failure, and the number of ranges that it affected.
 package struct RepairObstacle: Hashable, Sendable {
     package let failure: RepairFailure
-    /// The same in words, with the names of nodes as people know them.
+    /// The failure as a message, with the display names of nodes.
     package let words: String
     package fileprivate(set) var rangeCount: Int
 }
 
 extension [RepairObstacle] {
-    /// Reasons of one repair.
+    /// The maximum number of distinct reasons per repair.
     private static let limit = 100
 
-    /// Counts one more range, with those that have failed for the same reason.
+    /// Counts one more failed range under its reason.
     mutating func note(_ failure: RepairFailure, _ words: String) {
         if let index = firstIndex(where: { $0.failure == failure }) {
             self[index].rangeCount += 1

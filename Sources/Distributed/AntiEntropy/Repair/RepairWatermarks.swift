@@ -6,18 +6,18 @@ package import Primitives
 package import Storage
 import Synchronization
 
-/// For each table and token, up to when everything that was written is known to be on all replicas: only tombstones older
-/// than that may be dropped, for only they cannot be missing somewhere where what they delete still is.
+/// For each table and token, the time up to which all writes are known to be on all replicas. Only older tombstones may
+/// be purged, because a newer one may be missing on a replica that still has the deleted data.
 ///
-/// A watermark that lets no further tombstone go yet is saved a little later than it becomes known.
+/// A watermark that does not allow any further purging yet is saved with a short delay.
 package final class RepairWatermarks: Sendable {
-    /// The tables whose tombstones stay for now, whatever their watermarks are.
+    /// The tables whose tombstones are kept for now, regardless of their watermarks.
     package let holds: PurgeHolds
     private let known: TokenSecondsRecord
-    /// When the replicas were last compared. A watermark does not tell once the table's propagation delay has changed.
+    /// When the replicas were last compared. The watermark no longer implies that after the propagation delay changes.
     private let cuts: TokenSecondsRecord
     private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
-    /// What repairs have noted since this process started. Unlike `known`, it is never voided.
+    /// The watermarks that repairs have recorded since startup. Unlike `known`, they are never voided.
     private let noted: Mutex<[UUID: TokenSeconds]> = Mutex([:])
 
     /// The tokens of each table that this node does not replicate.
@@ -27,7 +27,7 @@ package final class RepairWatermarks: Sendable {
     static let skewSeconds: Int64 = 2
     private static let magic: UInt32 = 0x4D4C_5257
     private static let cutsMagic: UInt32 = 0x4D4C_5254
-    /// Stands in for the watermark from an import until the next repair. It is saved and streamed like one.
+    /// A marker that replaces the watermark from an import until the next repair. It is saved and streamed like one.
     private static let imported: Int64 = 0
 
     private init(_ known: TokenSecondsRecord, _ cuts: TokenSecondsRecord, _ holds: PurgeHolds) {
@@ -36,7 +36,7 @@ package final class RepairWatermarks: Sendable {
         self.known = known
     }
 
-    /// Reads what former processes knew. On loop 0.
+    /// Loads the persisted watermarks. Must be called on loop 0.
     package static func open(directory: String, disk: any Disk) async -> RepairWatermarks {
         RepairWatermarks(
             await TokenSecondsRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk),
@@ -44,7 +44,7 @@ package final class RepairWatermarks: Sendable {
             await PurgeHolds.open(directory: directory, disk: disk))
     }
 
-    /// Takes note of that all replicas were equal. Called on any loop.
+    /// Records that all replicas were in sync. May be called on any loop.
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
         noted.withLock { $0[table, default: TokenSeconds()].raise(tokens, to: seconds) }
         known.change(table) { $0.raise(tokens, to: seconds) }
@@ -54,7 +54,8 @@ package final class RepairWatermarks: Sendable {
         cuts.change(table) { $0.set(tokens, to: seconds) }
     }
 
-    /// When this node took part in the repair that gave some tokens a watermark; nil if it has another one there.
+    /// Returns when this node took part in the repair that gave a range this watermark, or nil if it has a different
+    /// one.
     package func cut(of table: UUID, _ tokens: ClosedRange<Token>, watermark: Int64) -> Int64? {
         guard let own = known[table], own.smallest(in: tokens) == watermark, own.largest(in: tokens) == watermark,
             let cut = cuts[table]?.smallest(in: tokens), cut >= watermark
@@ -62,7 +63,7 @@ package final class RepairWatermarks: Sendable {
         return cut
     }
 
-    /// When all of a range was last verified; `TokenSeconds.never` if it has no watermark.
+    /// Returns when a whole range was last verified, or `TokenSeconds.never` if it has no watermark.
     func verifiedAt(_ table: RepairTable, range: RingRange, nowSeconds: Int64) -> Int64 {
         let watermark: Int64 = watermark(table: table.id, range: range)
         if watermark == TokenSeconds.never { return watermark }
@@ -83,10 +84,10 @@ package final class RepairWatermarks: Sendable {
         return [former, present].filter { $0 <= nowSeconds }.max() ?? TokenSeconds.never
     }
 
-    /// Takes over what a node knew before everything was fetched from it that it had of some ranges: whatever was on all
-    /// replicas then, as it vouches, is here now.
+    /// Adopts the watermarks that stream sources had before ranges were fully streamed from them. The data that those
+    /// watermarks vouch for is now on this node too.
     ///
-    /// - Parameter sources: what each source knew of each token; of several the smallest counts.
+    /// - Parameter sources: the watermarks of each source. The smallest one for each token counts.
     package func inherit(_ table: UUID, _ ranges: TokenRanges, from sources: [TokenSeconds]) {
         known.change(table) { known in
             for (index, source) in sources.enumerated() {
@@ -109,7 +110,8 @@ package final class RepairWatermarks: Sendable {
         }
     }
 
-    /// Voids the watermarks that were noted while the clock was ahead. They would otherwise count once it has reached them.
+    /// Voids the watermarks that were recorded while the clock was ahead. They would otherwise count once it reaches
+    /// them.
     func forgetFuture(of table: UUID, nowSeconds: Int64) {
         func erase(_ seconds: inout TokenSeconds) {
             guard seconds.largest(in: .minimum ... .maximum) > nowSeconds + RepairWatermarks.skewSeconds else { return }
@@ -119,7 +121,7 @@ package final class RepairWatermarks: Sendable {
         noted.withLock { erase(&$0[table, default: TokenSeconds()]) }
     }
 
-    /// Names the tokens of a table that this node does not replicate, and drops all that is known of them.
+    /// Sets the ranges of a table that this node does not replicate, and discards their watermarks.
     package func setForeign(_ table: UUID, _ ranges: TokenRanges) {
         foreign.withLock { $0[table] = ranges }
         known.change(table) { RepairWatermarks.erase(ranges, in: &$0) }
@@ -152,10 +154,10 @@ package final class RepairWatermarks: Sendable {
         return stored
     }
 
-    /// Names the ranges that former owners never streamed, by table. Repairs do not see those rows, so the watermarks there
-    /// hold only until the rows return. They are never saved, because that can happen while this node is down.
+    /// Sets, by table, the ranges that former owners never streamed. Repairs do not see those rows, so the watermarks
+    /// there hold only until the rows return. They are never saved, because that can happen while this node is down.
     ///
-    /// - Parameter mayHaveReturned: whether rows of the ranges that were named before may be on a replica now.
+    /// - Parameter mayHaveReturned: whether rows of the previously set ranges may be on a replica now.
     package func setProvisional(_ ranges: [UUID: TokenRanges], mayHaveReturned: Bool) {
         if mayHaveReturned {
             for (table, former) in provisional.withLock({ $0 }) { forget(table, former) }
@@ -163,9 +165,9 @@ package final class RepairWatermarks: Sendable {
         provisional.withLock { $0 = ranges }
     }
 
-    /// What a node is told that fetches some ranges of a table: for each token the watermark, or an earlier one.
+    /// Returns the watermarks to send to a node that streams `ranges`. A token may get an earlier value than its own.
     ///
-    /// - Parameter limit: how many different runs it is told of.
+    /// - Parameter limit: the maximum number of distinct token runs in the result.
     package func watermarks(_ table: UUID, _ ranges: TokenRanges, limit: Int = 4_096) -> TokenSeconds {
         var told = TokenSeconds()
         guard let known = known[table] else { return told }
@@ -180,14 +182,14 @@ package final class RepairWatermarks: Sendable {
         return told
     }
 
-    /// The smallest watermark of a range; `TokenSeconds.never` when some of it was never repaired.
+    /// Returns the smallest watermark in a range, or `TokenSeconds.never` if part of it was never repaired.
     package func watermark(table: UUID, range: RingRange) -> Int64 {
         guard let known = known[table] else { return TokenSeconds.never }
         return RepairWatermarks.watermark(of: range.unwrapped.compactMap(\.tokens).map { known.smallest(in: $0) }.min())
     }
 
-    /// The smallest watermark of those of some tokens that are in `ranges`, of which there is at least one. Hot while files are
-    /// merged: once per partition, of which there is one token.
+    /// Returns the smallest watermark of the `tokens` that are in `ranges`. There must be at least one. Hot: once per
+    /// partition during compaction, with a single token.
     package func watermark(table: UUID, tokens: ClosedRange<Token>, among ranges: TokenRanges = .all) -> Int64 {
         snapshot(of: table).watermark(tokens: tokens, among: ranges)
     }
@@ -207,7 +209,7 @@ package final class RepairWatermarks: Sendable {
         }
     }
 
-    /// Forgets the tables that are not among these.
+    /// Discards the state of all tables that are not in `tables`.
     package func keep(only tables: Set<UUID>) {
         known.keep(only: tables)
         cuts.keep(only: tables)
@@ -216,7 +218,7 @@ package final class RepairWatermarks: Sendable {
         holds.keep(only: tables)
     }
 
-    /// Makes durable what has become known. On loop 0.
+    /// Persists the watermarks. Must be called on loop 0.
     package func save() async throws(MetadataError) {
         try await known.save { [self] in provisional.withLock { $0.mapValues(\.runs) } }
         try await cuts.save()

@@ -7,13 +7,13 @@ package import Storage
 package struct ReplicaRanges: Hashable, Sendable {
     /// The node is a replica, and there are others, natural or pending.
     package var shared: TokenRanges
-    /// Rows that the node's tombstones cover may still arrive: it is a pending replica, a former replica has kept them, or
-    /// the change of a dead replica can still be aborted.
+    /// Rows that the node's tombstones shadow may still arrive: it is a pending replica, a former replica has kept
+    /// them, or the change of a dead replica can still be aborted.
     package var pending: TokenRanges
 
-    /// Of a table that exists on this node alone.
+    /// The ranges for a table that exists only on this node.
     package static let local = ReplicaRanges(shared: .none, pending: .none)
-    /// Of a table that every node has.
+    /// The ranges for a table that every node has.
     package static let everywhere = ReplicaRanges(shared: TokenRanges([RingRange.wholeRing]), pending: .none)
 
     package init(shared: TokenRanges, pending: TokenRanges) {

@@ -3,24 +3,24 @@ import DataModel
 package import Primitives
 package import Storage
 
-/// When compactions of a table may drop its tombstones (`tombstone_gc`).
+/// When compaction may purge the tombstones of a table (`tombstone_gc`).
 package struct TombstonePurge: Hashable, Sendable {
     package enum Mode: String, CaseIterable, Sendable {
-        /// Once they are past their grace.
+        /// After the grace period.
         case timeout
-        /// Once they are past their grace and a repair has brought them to all replicas.
+        /// After the grace period, once a repair has spread them to all replicas.
         case `repair`
-        /// At once.
+        /// Immediately.
         case immediate
         /// Never.
         case disabled
     }
 
     package var mode: Mode
-    /// (`gc_grace_seconds`)
+    /// `gc_grace_seconds`.
     package var graceSeconds: Int64
-    /// How long a write may take to reach a replica after the time that it says it was made at
-    /// (`propagation_delay_in_seconds`): what a repair has seen at one moment it vouches for only so long before.
+    /// How long after its timestamp a write may still reach a replica (`propagation_delay_in_seconds`). A repair
+    /// vouches only for writes that are at least this much older than its cut.
     package var propagationDelaySeconds: Int64
 
     /// Tombstones from before this second outlived a former, shorter grace period.
@@ -38,25 +38,26 @@ package struct TombstonePurge: Hashable, Sendable {
     }
 
     /// - Parameters:
-    ///   - options: the table's `tombstone_gc`; what it does not say follows from the replication.
-    ///   - isReplicated: whether other nodes have copies.
+    ///   - options: the table's `tombstone_gc`. The default mode depends on the replication.
+    ///   - isReplicated: whether the table has replicas on other nodes.
     package init(_ options: [String: String], graceSeconds: Int64, isReplicated: Bool) {
         self.mode = options["mode"].flatMap { Mode(rawValue: $0) } ?? (isReplicated ? .repair : .timeout)
         self.graceSeconds = graceSeconds
         self.propagationDelaySeconds = PropagationDelay.seconds(in: options)
     }
 
-    /// How far the clocks of replicas may be apart without one of them finding a tombstone that another has dropped.
+    /// The clock skew between replicas that is tolerated before one reports a tombstone that another has purged.
     private static let clockSlackSeconds: Int64 = 60
 
-    /// Tombstones from before this second are left out of comparisons at `nowSeconds`: a replica may have dropped them.
+    /// Returns the second before which tombstones are excluded from comparisons, because a replica may have purged
+    /// them.
     ///
-    /// - Parameter watermark: the latest among the replicas.
+    /// - Parameter watermark: the latest watermark among the replicas.
     package func comparisonStart(nowSeconds: Int64, watermark: Int64 = .max) -> Int64 {
         switch mode {
         case .timeout: nowSeconds - graceSeconds + TombstonePurge.clockSlackSeconds
-        // A repair must spread a tombstone for as long as an older hint can still be delivered, and at least once:
-        // read repair can copy a row that it covers to a replica that has been compared already.
+        // A repair must spread a tombstone for as long as an older hint can still be delivered, and at least once: read
+        // repair can copy a row that it shadows to a replica that has already been compared.
         case .repair: min(watermark, nowSeconds - graceSeconds - TombstonePurge.clockSlackSeconds)
         case .immediate: nowSeconds + TombstonePurge.clockSlackSeconds
         case .disabled: HashFrame.hashesAll
@@ -69,7 +70,7 @@ package struct TombstonePurge: Hashable, Sendable {
         return max(present, min(graceFloorSeconds, nowSeconds)) + TombstonePurge.clockSlackSeconds
     }
 
-    /// What storage is told at the start of a compaction; nil where the grace alone says it.
+    /// Returns the purge rule for a compaction that starts now, or nil if the grace period alone decides.
     ///
     /// In every mode, tombstones stay while the table is held and in ranges for which this node is pending.
     package func start(
@@ -87,15 +88,15 @@ package struct TombstonePurge: Hashable, Sendable {
             let watermark: Int64 = min(
                 initial.watermark(tokens: tokens, among: ranges.shared),
                 watermarks.watermark(table: table, tokens: tokens, among: ranges.shared))
-            // One from the future was noted while this node's clock was ahead, and vouches for nothing.
+            // A watermark in the future was recorded while this node's clock was ahead, and proves nothing.
             return watermark > now ? .min : min(now - grace, watermark)
         }
     }
 
-    /// The watermark of a range whose replicas were equal at a cut.
+    /// Returns the watermark of a range whose replicas were in sync at a cut.
     package func watermark(ofCutAt seconds: Int64) -> Int64 { seconds - propagationDelaySeconds }
 
-    /// When the replicas were compared that a watermark comes from; `TokenSeconds.never` when they never were.
+    /// Returns the time of the cut that a watermark stems from, or `TokenSeconds.never` if there was none.
     package func cut(ofWatermark seconds: Int64) -> Int64 {
         seconds == TokenSeconds.never || seconds > .max - propagationDelaySeconds
             ? seconds : seconds + propagationDelaySeconds

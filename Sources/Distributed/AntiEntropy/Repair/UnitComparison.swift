@@ -3,13 +3,13 @@ package import DataModel
 import Primitives
 package import Storage
 
-/// One unit of which replicas have different versions.
+/// A unit (a row or a partition head) that differs between replicas.
 package struct UnitDifference: Hashable, Sendable {
     package var token: Token
     package var key: [UInt8]
     /// Nil for the partition's head.
     package var clustering: [UInt8]?
-    /// For each replica, its version; nil where it has none.
+    /// The hash on each replica, or nil where the unit is absent.
     package var hashes: [UnitHash?]
 
     package init(token: Token, key: [UInt8], clustering: [UInt8]?, hashes: [UnitHash?]) {
@@ -20,14 +20,14 @@ package struct UnitDifference: Hashable, Sendable {
     }
 }
 
-/// Holds the pages of several replicas against each other: a merge of lists in the same order.
+/// Compares the hash pages of several replicas by merging their sorted lists.
 ///
 /// A pure value: pages in, differences out.
 package struct UnitComparison {
     package private(set) var differences: [UnitDifference] = []
-    /// Units that at least one replica has.
+    /// The number of units that at least one replica has.
     package private(set) var comparedCount = 0
-    /// How far all pages reach; nil: to the end.
+    /// The position that all pages reach, or nil if they reach the end.
     package let covered: ReadMark?
 
     private struct Place {
@@ -77,7 +77,7 @@ package struct UnitComparison {
         }
     }
 
-    /// The unit that a replica's list stands on; nil at its end.
+    /// Returns the current unit of a replica's page, or nil at its end.
     private func unit(_ index: Int) -> Unit? {
         let place: Place = places[index]
         guard place.partition < pages[index].partitions.count else { return nil }
@@ -93,13 +93,13 @@ package struct UnitComparison {
         return place.row < 0 ? partition.head : partition.rows[place.row].hash
     }
 
-    /// Moves to the next unit that a replica has.
+    /// Advances to the next unit of a replica's page.
     private mutating func advance(_ index: Int) {
         places[index].row += 1
         settle(index)
     }
 
-    /// Passes over the ends of partitions and heads that say nothing.
+    /// Skips exhausted partitions and absent heads.
     private mutating func settle(_ index: Int) {
         while places[index].partition < pages[index].partitions.count {
             let partition: UnitPage.Partition = pages[index].partitions[places[index].partition]
@@ -124,7 +124,7 @@ package struct UnitComparison {
         return first
     }
 
-    /// Whether all pages reach so far.
+    /// Whether all pages reach this unit.
     private func isCovered(_ unit: Unit) -> Bool {
         guard let covered else { return true }
         if unit.token != covered.token { return unit.token < covered.token }
@@ -135,11 +135,11 @@ package struct UnitComparison {
     }
 }
 
-/// Holds the leaves of several replicas against each other.
+/// Compares the leaf hashes of several replicas.
 package enum LeafComparison {
-    /// Which leaves are not the same on all replicas, as runs of neighbours, each of at most `limit` leaves.
+    /// Returns the leaves that differ between replicas, as runs of at most `limit` adjacent leaves.
     ///
-    /// - Parameter hashes: for each replica, one for each leaf.
+    /// - Parameter hashes: for each replica, one hash per leaf.
     package static func differences(_ hashes: [[LeafHash]], limit: Int = 64) -> [Range<Int>] {
         guard let first = hashes.first else { return [] }
         var runs: [Range<Int>] = []

@@ -3,9 +3,9 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// The hashes of some partitions' units in order, as one replica has them.
+/// A page of one replica's unit hashes, in order.
 ///
-///     page := flags u8 (1: covers all that was asked for) · [mark] · partition*
+///     page := flags u8 (1: covers the whole request) · [mark] · partition*
 ///     partition := token i64 · key (u16 length · bytes) · flags u8 (1: head) · [head hash (16)]
 ///                  · rows: u32 count · (clustering (u32 length · bytes) · hash (16))*
 package struct UnitPage: Sendable, Equatable {
@@ -22,7 +22,7 @@ package struct UnitPage: Sendable, Equatable {
     package struct Partition: Sendable, Equatable {
         package var token: Token
         package var key: [UInt8]
-        /// Nil when the head says nothing, or was on the page before.
+        /// Nil if the head is empty or was on the previous page.
         package var head: UnitHash?
         package var rows: [Row]
 
@@ -34,7 +34,7 @@ package struct UnitPage: Sendable, Equatable {
         }
     }
 
-    /// How far the page reaches; nil: to the end of what was asked for.
+    /// The position that the page reaches, or nil if it reaches the end of the request.
     package var covered: ReadMark?
     package var partitions: [Partition]
 
@@ -43,7 +43,7 @@ package struct UnitPage: Sendable, Equatable {
         self.partitions = partitions
     }
 
-    /// A page is full when its encoding has about so many bytes.
+    /// The approximate encoded size of a full page.
     package static let byteLimit = 256 << 10
     private static let smallestRowByteCount = 20
 
@@ -92,9 +92,9 @@ package struct UnitPage: Sendable, Equatable {
     }
 }
 
-/// Makes a page out of what a replica's cursors have, one shard after the other.
+/// Builds a page from a replica's cursors, one shard after another.
 ///
-/// `Sendable` is unchecked because the one task that makes a page hands it from shard to shard.
+/// `Sendable` is unchecked because a single task passes it from shard to shard.
 package final class UnitPageWriter: @unchecked Sendable {
     private var hasher: UnitHasher
     private let mark: ReadMark?
@@ -105,17 +105,17 @@ package final class UnitPageWriter: @unchecked Sendable {
     package private(set) var isFull = false
     package private(set) var readByteCount = 0
 
-    /// Rows between two turns of the loop.
+    /// The number of rows between two yields to the loop.
     private static let rowsPerTurn = 128
 
-    /// - Parameter mark: where the page before this one has ended.
+    /// - Parameter mark: where the previous page ended.
     package init(_ frame: HashFrame, after mark: ReadMark?, byteLimit: Int = UnitPage.byteLimit) {
         self.hasher = UnitHasher(frame)
         self.mark = mark
         self.byteLimit = byteLimit
     }
 
-    /// Takes what the cursor has; ends early when the page is full.
+    /// Consumes the cursor until it ends or the page is full.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
         var untilTurn: Int = UnitPageWriter.rowsPerTurn
         while !isFull {
@@ -148,7 +148,8 @@ package final class UnitPageWriter: @unchecked Sendable {
         hasher.beginPartition(cursor.token, cursor.key)
         byteCount += 15 + partition.key.count
         readByteCount += cursor.key.count + cursor.staticRow.count
-        // On a page that goes on inside a partition its head has been said, and only a part of its ranges is here.
+        // If the page resumes inside a partition, its head was already sent, and only some of its range tombstones are
+        // here.
         let isContinued: Bool = mark?.clustering != nil && mark?.token == cursor.token && mark?.key == partition.key
         if !isContinued {
             partition.head = try hasher.head(
@@ -169,7 +170,7 @@ package final class UnitPageWriter: @unchecked Sendable {
         }
     }
 
-    /// Ends the partition that is open, and the page when that has filled it.
+    /// Finishes the current partition, and the page too if it is now full.
     private func endPartition() {
         guard !isFull, byteCount >= byteLimit, let last = partitions.last else { return }
         covered = ReadMark(token: last.token, key: last.key, clustering: nil)

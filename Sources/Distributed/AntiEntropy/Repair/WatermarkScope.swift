@@ -2,10 +2,10 @@ package import Cluster
 import DataModel
 package import Storage
 
-/// The replicas that a keyspace's repair watermarks speak for at one epoch. A pure value.
+/// The replicas that a keyspace's repair watermarks cover at one epoch. A pure value.
 ///
-/// A watermark says that all replicas have everything that is older. That stays true when a replica joins by streaming, and
-/// stops being true when one joins without data.
+/// A watermark states that all replicas have all older data. That stays true when a replica joins by streaming, but not
+/// when one joins without data.
 package struct WatermarkScope: Sendable {
     private let local: NodeID
     private let ranges: [PlacedRange]
@@ -34,7 +34,7 @@ package struct WatermarkScope: Sendable {
                 continue
             }
             guard let earlier else { continue }
-            // Both lists ascend and cover the ring.
+            // Both lists are sorted and cover the ring.
             while index < earlier.ranges.count, let old = earlier.ranges[index].range.tokens,
                 old.lowerBound <= tokens.upperBound
             {

@@ -23,7 +23,7 @@ extension ChangePlan {
     private func losesQuorum(_ move: RangeMove, streamed: Set<NodeID>) -> Bool {
         var skipped: Set<NodeID> = excused(of: move)
         if change.isForced || change.isWithoutData { skipped.formUnion(move.before.filter { !isAlive($0) }) }
-        // Self-healing fetches from former replicas only for a new one, and only if another one stays.
+        // Self-healing fetches from former replicas only for a new replica, and only if another one stays.
         if !receivers(of: move).contains(where: streamed.contains),
             move.gainers.isEmpty || move.losers.count == move.before.count
         {
@@ -34,8 +34,8 @@ extension ChangePlan {
 }
 
 extension ClusterMetadata {
-    /// Expires positions again where ranges that a ring change had left behind are back. Their rows and changes arrive
-    /// behind the readers that have started since.
+    /// Expires positions again where ranges that a ring change had left behind are recovered. Their rows and changes
+    /// arrive at positions that newer readers have already passed.
     mutating func expireFeeds(recoveredSince before: ClusterMetadata) {
         let keyspaces: [String] = before.retained.entries.filter { key, entry in
             member(key.node)?.state != .left

@@ -1,14 +1,14 @@
 package import Cluster
 import DataModel
 
-/// What a ring change asks of whom, given which nodes are up: who receives which ranges, from where, and without whom
-/// it cannot go on. A pure value; every node can compute it from the metadata.
+/// The work of a ring change, given which nodes are up: which nodes receive which ranges, from which sources, and which
+/// nodes block it. A pure value that every node can compute from the metadata.
 package struct ChangePlan: Sendable {
     package let change: RingChange
     package let topology: Topology
-    /// The keyspaces that the change moves, by the strategy that places them before it, with the ranges that move.
+    /// The keyspaces that the change moves, grouped by their strategy before it, with the ranges that move.
     package let groups: [Group]
-    /// Nodes that are dead for good as far as this change goes: nobody waits for their data.
+    /// The nodes that this change treats as permanently dead. It does not wait for their data.
     package let lost: Set<NodeID>
     let isAlive: @Sendable (NodeID) -> Bool
 
@@ -17,11 +17,11 @@ package struct ChangePlan: Sendable {
         package let keyspaces: [String]
         package let moves: [RangeMove]
 
-        /// Whether nobody would miss its rows, so that no change waits for them.
+        /// Whether the group's data may be lost, so that no change waits for it.
         var isExpendable: Bool { ClusterMetadata.expendableKeyspaces.isSuperset(of: keyspaces) }
     }
 
-    /// - Parameter metadata: has the change among those under way.
+    /// - Parameter metadata: the metadata in which the change is in progress.
     package init(
         of change: RingChange, in metadata: ClusterMetadata, isAlive: @escaping @Sendable (NodeID) -> Bool
     ) {
@@ -37,10 +37,10 @@ package struct ChangePlan: Sendable {
         self.lost = lost
     }
 
-    /// The replicas that fetch a range.
+    /// Returns the replicas that fetch a range.
     ///
-    /// When a change of replication takes replicas away, those that stay fetch too: a quorum of the old replicas need not
-    /// include a quorum of the new ones. So do they when a node leaves or is removed and no other takes its place.
+    /// If a replication change removes replicas, the remaining ones fetch too, because a quorum of the old replicas
+    /// need not include a quorum of the new ones. The same applies if a node leaves or is removed without a successor.
     func receivers(of move: RangeMove) -> [NodeID] {
         switch change.kind {
         case .replication: move.losers.isEmpty ? move.gainers : move.after
@@ -49,9 +49,9 @@ package struct ChangePlan: Sendable {
         }
     }
 
-    /// Whether the change waits for a receiver. Only the change of a dead node passes over a lost one, whose own removal has
-    /// to wait for it; any other change would take the range from a live replica and give it to nobody.
-    /// A removal does not wait for a replica that stays and is down either, as long as most of those that stay are up.
+    /// Whether the change waits for a receiver. Only the change of a dead node skips a lost receiver, whose own removal
+    /// has to wait for it. Any other change would move the range from a live replica to a lost one. A removal also
+    /// skips a remaining replica that is down, as long as most of the remaining ones are up.
     func isAwaited(_ receiver: NodeID, in move: RangeMove) -> Bool {
         guard change.dead != nil else { return true }
         if lost.contains(receiver) { return false }
@@ -62,8 +62,8 @@ package struct ChangePlan: Sendable {
 
     private func isForced(past node: NodeID) -> Bool { change.isForced && change.maySkip(node) }
 
-    /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
-    /// left out.
+    /// The nodes that still have to fetch data, sorted, with their ranges. Omits nodes that are down and are not waited
+    /// for.
     package var gains: [(node: NodeID, ranges: RangeSet)] {
         var gains: [NodeID: [RingRange]] = [:]
         for group in groups {
@@ -78,7 +78,7 @@ package struct ChangePlan: Sendable {
             .filter { !$0.1.isEmpty }
     }
 
-    /// Records which of some ranges go to nodes that have not streamed them. A sole replica is left out: it has no other
+    /// Records which of `ranges` go to nodes that have not streamed them. A sole replica is omitted: it has no other
     /// replica to fetch from, and `rebuild` brings it what the former owner has retained.
     ///
     /// - Parameter streamed: the nodes whose streams the handover has waited for.
@@ -105,14 +105,14 @@ package struct ChangePlan: Sendable {
         }
     }
 
-    /// Has the new replicas retain the ranges that an abort returns to replicas of which most are down. If those are lost,
-    /// nobody else need have the rows.
+    /// Makes the new replicas retain the ranges that an abort returns to replicas that are mostly down. If those are
+    /// lost, no other node may have the rows.
     func retainGivenBack(in metadata: inout ClusterMetadata) {
         retain(change.handedOver, isPartial: false, in: &metadata) { _, move in areMostDown(move.before) }
     }
 
-    /// Has the live pending replicas retain their ranges when a change is aborted, and the rest of a quorum with which they
-    /// acknowledged writes may be down.
+    /// Makes the live pending replicas retain their ranges when a change is aborted and the rest of a quorum with which
+    /// they acknowledged writes may be down.
     func retainPending(in metadata: inout ClusterMetadata) {
         let hasDied: Bool = (change.kind == .leave || change.kind == .move) && !isAlive(change.node)
         guard change.kind == .replication || hasDied else { return }
@@ -135,7 +135,7 @@ package struct ChangePlan: Sendable {
             for move in group.moves {
                 for node in move.gainers where isNeeded(node, move) { given[node, default: []].append(move.range) }
             }
-            // A node that has not cleared a range, or has not heard of its gain, has stale rows of it.
+            // A node that has not cleared a range, or has not learned that it gained it, has stale rows in it.
             for (node, ranges) in given where !change.uncleared.contains(node) {
                 let needed: RangeSet = RangeSet(ranges).intersection(tokens)
                 for name in metadata.keyspacesWithData(among: group.keyspaces) {
@@ -162,8 +162,8 @@ package struct ChangePlan: Sendable {
         }.flatMap(\.keyspaces)
     }
 
-    /// The old replicas of a range that nobody waits for: the lost ones, and those of a dead datacenter that a change of
-    /// replication removes. Only the change of a dead node excuses all of them.
+    /// Returns the old replicas of a range that are not waited for: the lost ones, and those of a dead datacenter that
+    /// a replication change removes. Only the change of a dead node may excuse all of them.
     func excused(of move: RangeMove) -> Set<NodeID> {
         if change.dead != nil { return lost }
         if move.before.allSatisfy(lost.contains) { return [] }
@@ -178,19 +178,19 @@ package struct ChangePlan: Sendable {
         return move.before.allSatisfy(all.contains) ? lost : all
     }
 
-    /// Where a node fetches a range from.
+    /// Chooses the sources from which a node fetches a range.
     ///
-    /// A replica that the receiver takes over from has all that is needed: every quorum afterwards then holds as much as the
-    /// quorum before in which the one stood for the other. Otherwise the sources have to intersect every quorum.
+    /// The replica that the receiver takes over from is sufficient: every new quorum then holds as much as the old
+    /// quorum with that replica in the receiver's place. Otherwise the sources must intersect every quorum.
     ///
     /// - Parameter isImpatient: whether a dead node's successor stops waiting for its own datacenter.
-    /// - Returns: the sources, or else those that are down and needed.
+    /// - Returns: the sources, or else the replicas that are needed but down.
     func sources(
         of move: RangeMove, in group: Group, for receiver: NodeID, isImpatient: Bool = false
     ) -> (sources: [NodeID], missing: [NodeID]) {
         var assigned: [NodeID] = []
         if change.kind == .replication {
-            // Each replica that goes is read by one that stays, for the writes that only it has.
+            // Each departing replica is streamed by a remaining one, for the writes that only it has.
             assigned = move.losers.indices.filter { move.after[$0 % move.after.count] == receiver }
                 .map { move.losers[$0] }
             // Its datacenter's other replicas stand in for one that is down, for writes at LOCAL_QUORUM.
@@ -218,7 +218,7 @@ package struct ChangePlan: Sendable {
         return isEnough ? (Set(cover.sources + assigned).sorted(), []) : ([], missing)
     }
 
-    /// The replica that gives a range up to a node, if it is up.
+    /// Returns the replica that hands a range over to `receiver`, if it is up.
     private func predecessor(of receiver: NodeID, in move: RangeMove, _ strategy: ReplicationStrategy) -> NodeID? {
         func isNear(_ node: NodeID) -> Bool {
             guard case .networkTopology = strategy else { return true }
@@ -231,7 +231,7 @@ package struct ChangePlan: Sendable {
         return losers[place]
     }
 
-    /// The nodes that are down and without which the change cannot end, ascending.
+    /// The nodes that are down and block the change, sorted.
     package var obstacles: [NodeID] {
         if change.isWithoutData { return [] }
         let alive: Set<NodeID> = Set(topology.members.map(\.id).filter(isAlive))
@@ -248,11 +248,12 @@ package struct ChangePlan: Sendable {
     }
 }
 
-/// Whether enough nodes have taken a step of a ring change for the next one.
+/// Decides whether enough nodes have applied a step of a ring change to take the next one.
 extension ChangePlan {
-    /// The nodes whose answer is missing, ascending; none when no request planned by an older step can reach a quorum.
+    /// Returns the nodes whose confirmation is missing, sorted. Empty if no request routed by an older step can reach a
+    /// quorum.
     ///
-    /// - Parameter sealed: those that work by the step now, and refuse what is older than it.
+    /// - Parameter sealed: the nodes that have applied the step and reject requests routed by older ones.
     package func unfenced(despite sealed: Set<NodeID>) -> [NodeID] {
         // Every step of a change of replication writes to the old replicas as before, so going back to them is safe.
         if change.kind == .replication, change.isAborting { return [] }
@@ -275,12 +276,12 @@ extension ChangePlan {
             datacenters = Dictionary(grouping: replicas) { topology.member($0)?.datacenter ?? "" }
         }
         let isFencedGlobally: Bool = replicas.count { !sealed.contains($0) } <= replicas.count / 2
-        // QUORUM counts all datacenters together, LOCAL_QUORUM each alone: a majority of each is one of all.
+        // QUORUM spans all datacenters and LOCAL_QUORUM just one. A majority in each is also a majority overall.
         return datacenters.values.flatMap { nodes -> [NodeID] in
             let remaining: [NodeID] = nodes.filter { !excused.contains($0) }
             let silent: [NodeID] = remaining.filter { !sealed.contains($0) }
             if remaining.count - silent.count >= min(nodes.count / 2 + 1, remaining.count) { return [] }
-            // The silent ones reach a local quorum only with the dead node, which answers nobody.
+            // The silent nodes reach a local quorum only together with the dead node, which never responds.
             let isHarmless: Bool = change.dead != nil && isFencedGlobally && silent.count <= nodes.count / 2
             return isHarmless ? [] : silent
         }

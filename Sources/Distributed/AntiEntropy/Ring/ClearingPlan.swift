@@ -10,7 +10,7 @@ struct ClearingPlan {
     /// The gainers that may still hold stale rows after their request.
     private(set) var deferred: Set<NodeID> = []
 
-    /// - Parameter begun: the metadata in which the change is under way.
+    /// - Parameter begun: the metadata in which the change is in progress.
     init(_ plan: ChangePlan, for members: [NodeID], in begun: ClusterMetadata) {
         for node in members { add(node, plan, begun) }
     }

@@ -2,10 +2,10 @@ package import Cluster
 import Environment
 import Synchronization
 
-/// Whether this node may conclude from another one's silence that it is down.
+/// Decides whether this node may conclude from a peer's silence that the peer is down.
 ///
-/// A node that has just started, or is cut off, takes live nodes for dead. Forced ring changes, the removal of a dead
-/// datacenter and self-healing would then go on without rows that they could have fetched.
+/// A node that has just started, or is cut off, considers live nodes dead. Forced ring changes, the removal of a dead
+/// datacenter and self-healing would then proceed without rows that they could have fetched.
 package final class LivenessConfidence: Sendable {
     /// Long enough for gossip to reach all live nodes once it has reached most voters.
     private static let settleNanoseconds: UInt64 = 10_000_000_000
@@ -19,7 +19,7 @@ package final class LivenessConfidence: Sendable {
         (self.time, self.isAlive) = (time, isAlive)
     }
 
-    /// Looks at who is up. It must also be called whenever that changes.
+    /// Re-evaluates which nodes are up. Must also be called whenever that changes.
     ///
     /// - Returns: whether nodes that are silent now count as down.
     @discardableResult
@@ -38,7 +38,7 @@ package final class LivenessConfidence: Sendable {
         }
     }
 
-    /// What a ring change waits for on this node, for operators; nil if it may go on.
+    /// Returns a message for operators about what a ring change waits for on this node, or nil if it may proceed.
     func wait(in metadata: ClusterMetadata) -> String? {
         if update(metadata) { return nil }
         let names: String = silent(in: metadata).map(\.description).joined(separator: ", ")

@@ -4,7 +4,7 @@ import Environment
 
 extension NodeCoordination: PlacementKeeper {
     private static let settlePause: Duration = .milliseconds(5)
-    /// Each look at the hints writes those in memory to files.
+    /// Polling backs off because each check of the hints flushes them to disk.
     private static let longestArrivalPause: Duration = .milliseconds(160)
 
     package func settle(at epoch: UInt64, within limit: Duration) async -> Bool {

@@ -2,12 +2,12 @@ import Cluster
 import Coordination
 import Environment
 
-/// Asks several nodes the same thing at once.
+/// Runs the same check against several nodes concurrently.
 struct NodePoll: Sendable {
     let host: Host
     let name: StaticString
 
-    /// Those of `nodes` that say yes, in the order of `nodes`; whoever is not asked to the end has not.
+    /// Returns the `nodes` for which `question` returns true, in their original order.
     func agreeing(
         among nodes: [NodeID], _ question: @escaping @Sendable (NodeID) async -> Bool
     ) async -> [NodeID] {
@@ -16,7 +16,7 @@ struct NodePoll: Sendable {
         }
         var agreeing: [NodeID] = []
         for question in questions {
-            // Work that was not run to its end has no answer.
+            // Work that did not complete counts as false.
             if let isSo = try? await question.work.value(), isSo { agreeing.append(question.node) }
         }
         return agreeing

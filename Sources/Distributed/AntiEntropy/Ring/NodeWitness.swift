@@ -4,11 +4,11 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Whether a node is dead, in the eyes of others: one that only this node cannot reach must not lose its place.
+/// Asks peers whether a node is dead. A node that only this node cannot reach must not be removed or replaced.
 package final class NodeWitness: Sendable {
     static let answerTimeout: Duration = .seconds(2)
     private static let silentAnswerCount: Int = 3
-    /// The others may take a node to be up for some seconds after its end.
+    /// Peers may consider a node up for several seconds after it has died.
     private static let silencePatienceSeconds: Int = 45
 
     private let parts: RingOperations.Parts
@@ -21,7 +21,7 @@ package final class NodeWitness: Sendable {
         (self.parts, self.isAlive) = (parts, isAlive)
     }
 
-    /// - Parameter bypassed: is told of each node that another one cannot reach.
+    /// - Parameter bypassed: called with each node that a peer cannot reach.
     func register(bypassed: @escaping @Sendable (NodeID) async -> Void) {
         let liveness: Liveness = parts.liveness
         parts.messenger.handle(.hears) { [weak self] message in
@@ -39,11 +39,11 @@ package final class NodeWitness: Sendable {
         }
     }
 
-    /// Whether any other member hears from a node. Whoever does not answer, or is of a release that cannot, says nothing.
+    /// Whether any other member sees a node as up. A member that does not respond, or lacks the verb, does not count.
     package func isHeard(_ node: NodeID) async -> Bool { await isHeard(node, sinceAltering: "") }
 
-    /// - Parameter keyspace: if not empty, asks for its `liveSources` instead of the present. A member that is up
-    ///   and does not answer may be the only witness, so it counts.
+    /// - Parameter keyspace: if not empty, asks for its `liveSources` instead of current liveness. A member that is up
+    ///   and does not respond may be the only witness, so it counts.
     private func isHeard(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
         let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
             .filter { $0 != node && $0 != local }
@@ -58,7 +58,8 @@ package final class NodeWitness: Sendable {
         return !hearing.isEmpty
     }
 
-    /// Throws if another node hears from a datacenter that a change of replication would skip, or has since the ALTER.
+    /// Throws if a peer sees, or has seen since the ALTER, a live node in a datacenter that a replication change would
+    /// skip.
     ///
     /// This node may have missed the ALTER, but the voters that decided it overlap with those that begin the change.
     func confirmDeadDatacenters(of plan: ChangePlan) async throws {
@@ -74,12 +75,12 @@ package final class NodeWitness: Sendable {
         throw RingFailure.noBarrier(live)
     }
 
-    /// Returns once nobody hears from a node that is to be replaced. It may have come back while this one waited.
+    /// Waits until no peer sees the node to be replaced as up. It may have come back while this node waited.
     func waitUntilUnheard(_ node: NodeID) async throws {
         var unheardCount: Int = 0
         for _ in 0..<NodeWitness.silencePatienceSeconds {
             unheardCount = await isHeard(node) ? 0 : unheardCount + 1
-            // An answer may be lost, but hardly each time.
+            // One response may be lost, but hardly all of several rounds.
             if unheardCount == NodeWitness.silentAnswerCount { return }
             try await host.time.sleep(for: .seconds(1))
         }
@@ -92,7 +93,7 @@ package final class NodeWitness: Sendable {
                 _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
                 return true
             } catch MessageFailure.refused {
-                // Nobody gossips with a stranger, but who says so is there.
+                // Gossip rejects non-members, but the rejection proves that the node is up.
                 return true
             } catch { return false }
         }
@@ -100,11 +101,11 @@ package final class NodeWitness: Sendable {
 
     // MARK: Datacenters that are being removed
 
-    /// The members of removed datacenters that may have been up since a keyspace's replication was altered. They are not
-    /// dead, even if they are down when the change gets its turn.
+    /// Returns the members of removed datacenters that may have been up since a keyspace's replication was altered.
+    /// They do not count as dead, even if they are down when the change starts.
     func liveSources(of keyspace: String) -> Set<NodeID> { sources.withLock { $0[keyspace] ?? [] } }
 
-    /// For the first metadata of a process, which cannot know who has been up before it.
+    /// Assumes that all members were up. Used at startup, because the process cannot know what happened before it.
     func assumeLiveSources(in metadata: ClusterMetadata) {
         let members: Set<NodeID> = Set(metadata.members.map(\.id))
         sources.withLock { $0 = metadata.formerReplications.mapValues { _ in members } }
@@ -112,7 +113,7 @@ package final class NodeWitness: Sendable {
 
     func forgetLiveSources() { sources.withLock { $0 = [:] } }
 
-    /// Runs until it is cancelled.
+    /// Runs until it is canceled.
     func watchSources(every interval: Duration) async {
         while !Task.isCancelled, let metadata = parts.log.current {
             await noteLiveSources(in: metadata)

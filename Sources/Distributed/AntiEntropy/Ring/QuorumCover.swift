@@ -1,25 +1,25 @@
 package import Cluster
 import Environment
 
-/// The replicas of a range to stream from so that every write a quorum acknowledged is among what arrives.
+/// Chooses the replicas of a range to stream from so that the streams include every write that a quorum acknowledged.
 ///
-/// The sources intersect every QUORUM of all datacenters together, and every LOCAL_QUORUM of the receiver's datacenter.
-/// Bootstrap, replacement, removal, changes of replication and self-healing all choose their sources here.
+/// The sources intersect every QUORUM across all datacenters, and every LOCAL_QUORUM of the receiver's datacenter.
+/// Bootstrap, replacement, removal, replication changes and self-healing all choose their sources here.
 package struct QuorumCover: Sendable {
     /// The replicas that are up and not lost, best first.
     package let available: [NodeID]
-    /// The fewest of them that intersect every quorum, ascending; all of them when they are too few.
+    /// The smallest sorted set of them that intersects every quorum, or all of them if they are too few.
     package let sources: [NodeID]
-    /// The replicas that are down and are needed, ascending; empty when the sources are enough.
+    /// The replicas that are needed but down, sorted. Empty if the sources are sufficient.
     package let missing: [NodeID]
     /// Whether the available replicas intersect every QUORUM, if not every LOCAL_QUORUM.
     package let coversGlobalQuorums: Bool
 
     /// - Parameters:
-    ///   - replicas: those that held the range, the lost ones among them.
-    ///   - receiver: counts as a source of its own if it is among the replicas and is not lost.
-    ///   - lost: replicas whose data is gone. A quorum of nothing but these cannot be intersected, and is not waited for.
-    ///   - preferred: taken before others.
+    ///   - replicas: the nodes that held the range, including lost ones.
+    ///   - receiver: counts as a source itself if it is among the replicas and is not lost.
+    ///   - lost: replicas whose data is gone. A quorum of only these cannot be intersected, and is not waited for.
+    ///   - preferred: replicas to choose first.
     package init(
         replicas: [NodeID], for receiver: NodeID, lost: Set<NodeID>, preferred: [NodeID] = [],
         strategy: ReplicationStrategy, in topology: Topology, isAlive: (NodeID) -> Bool

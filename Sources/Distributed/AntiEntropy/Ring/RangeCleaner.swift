@@ -3,14 +3,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// Decides which tokens storage may delete: those that this node neither owns nor retains (`RetainedRanges`).
+/// Decides which ranges storage may delete: those that this node neither owns nor retains (`RetainedRanges`).
 ///
-/// Storage is told what to keep some time after the last change, and that is withdrawn before the node acts by any metadata
-/// under which it has to keep more.
+/// Storage receives the ranges to keep some time after the last ring change. They are withdrawn before the node applies
+/// any metadata under which it must keep more.
 actor RangeCleaner {
-    /// How much goes of what the node does not own.
+    /// How much of the data that the node does not own is deleted.
     enum Extent: Hashable {
-        /// What was streamed to its new owners.
+        /// The ranges that were streamed to their new owners.
         case streamed
         /// Also the unconfirmed ranges among these.
         case unconfirmed(RangeSet)
@@ -22,13 +22,13 @@ actor RangeCleaner {
     private let local: NodeID
     private let keeper: any RangeKeeper
     private let delay: Duration
-    /// The metadata that the node acts by, or is about to.
+    /// The metadata that the node has applied or is about to apply.
     private var metadata: ClusterMetadata?
-    /// What storage was told to keep, by keyspace; nil for everything.
+    /// The ranges that storage currently keeps, by keyspace. Nil means everything.
     private var inForce: [String: RangeSet]?
     private var withdrawalCount = 0
-    /// What was in force when ranges were last cleared, and until when that counts. Older cleanups prove nothing: an import
-    /// can link rows of any token.
+    /// The value of `inForce` when ranges were last cleared, and when that result expires. Older cleanups prove
+    /// nothing, because an import can add rows at any token.
     private var cleaned: (kept: [String: RangeSet]?, untilNanoseconds: UInt64)?
     private var timer: (any BackgroundWork)?
     private var clearing: (any BackgroundWork)?
@@ -38,10 +38,10 @@ actor RangeCleaner {
     private var isDiscarding: Bool = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
-    /// How long a request to clear ranges is held before it is refused for now.
+    /// How long a request to clear ranges waits before it is rejected, to be retried.
     private static let clearingPatience: Duration = .seconds(2)
     private static let clearingPause: Duration = .milliseconds(20)
-    /// Much longer than the pause between two requests to clear the same ranges.
+    /// Much longer than the interval between two requests to clear the same ranges.
     private static let clearedNanoseconds: UInt64 = 60_000_000_000
 
     init(host: Host, local: NodeID, keeper: any RangeKeeper, delay: Duration) {
@@ -73,9 +73,9 @@ actor RangeCleaner {
         for work in works { work.cancel() }
     }
 
-    // MARK: By itself
+    // MARK: Automatic cleanup
 
-    /// Has storage delete what was streamed away, some time after nothing moves any more.
+    /// Schedules the deletion of streamed-away ranges for when the ring has been stable for `delay`.
     func cleanUpLater() {
         guard timer == nil, !isStopped else { return }
         timer = host.background.run("clean up after changes of the ring", on: host.loops[0]) { [self] in
@@ -95,9 +95,9 @@ actor RangeCleaner {
         timer = nil
     }
 
-    // MARK: At once
+    // MARK: Immediate cleanup
 
-    /// Deletes now. Returns false when the ring changed meanwhile, so that some of it may be left.
+    /// Runs a cleanup now. Returns false if the ring changed in the meantime, so that some data may be left.
     func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
         let told: [String: RangeSet]? = await tell(extent, of: keyspaces)
         let count: Int = withdrawalCount
@@ -105,10 +105,11 @@ actor RangeCleaner {
         return count == withdrawalCount && inForce == told
     }
 
-    /// Deletes what the node holds of ranges that it is already gaining. The writes that it has received as a pending replica
-    /// go too; the old replicas met the consistency level without it, and the fetch that follows brings them back.
+    /// Deletes the node's data in ranges that it is already gaining. That includes the writes that it received as a
+    /// pending replica. The old replicas met the consistency level without it, and the following fetch brings them
+    /// back.
     func discard(_ ranges: [String: RangeSet]) async throws {
-        // Two discards at once would interrupt each other.
+        // Concurrent discards would interrupt each other.
         while isDiscarding { try await host.time.sleep(for: RangeCleaner.clearingPause) }
         isDiscarding = true
         defer { isDiscarding = false }
@@ -122,8 +123,8 @@ actor RangeCleaner {
         if let failure { throw failure }
     }
 
-    /// Has this node clear ranges before a change makes it own them again: rows from its earlier ownership have missed the
-    /// deletions since. Called once, before messages come.
+    /// Registers the handler that clears ranges before this node owns them again, because rows from its earlier
+    /// ownership have missed later deletions. Called once, before messages arrive.
     nonisolated func register(on messenger: any Messenger) {
         messenger.handle(.ringClear) { [self] message in
             let ranges: RangeSet
@@ -137,7 +138,7 @@ actor RangeCleaner {
         }
     }
 
-    /// Goes on with clearing ranges; returns what is still in the way, or nil when they are clear.
+    /// Starts or continues clearing ranges. Returns the reason why they are not clear yet, or nil if they are.
     func clear(_ ranges: RangeSet) async throws -> String? {
         for _ in 0..<Int(RangeCleaner.clearingPatience / RangeCleaner.clearingPause) {
             guard let metadata, !isStopped else { return "it is starting or stopping" }
@@ -170,7 +171,7 @@ actor RangeCleaner {
 
     // MARK: Storage
 
-    /// - Parameter keyspaces: those that `extent` is for; others lose only what was streamed.
+    /// - Parameter keyspaces: the keyspaces that `extent` applies to. The others lose only what was streamed.
     @discardableResult
     private func tell(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: RangeSet]? {
         await enter()
@@ -214,7 +215,7 @@ actor RangeCleaner {
         return kept
     }
 
-    // An actor lets others in at every await; what storage is told must not overlap.
+    // Actors are reentrant at every await, so a lock serializes the updates to storage.
     private func enter() async {
         guard isTelling else {
             isTelling = true

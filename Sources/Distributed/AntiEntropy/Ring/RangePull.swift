@@ -1,16 +1,15 @@
 package import Cluster
 package import Primitives
 
-/// What a node fetches from others, because it is to own it or has lost it.
+/// The ranges that a node fetches from peers, because it is about to own them or has lost their data.
 package struct RangePull: Sendable, Hashable {
-    /// Tables that are placed alike, and where their rows are.
+    /// Ranges of keyspaces with the same placement, and their sources.
     package struct Part: Sendable, Hashable {
-        /// How the tables are placed.
         package var strategy: ReplicationStrategy
-        /// Keyspaces with all the tables that they have.
+        /// All tables of these keyspaces are fetched.
         package var keyspaces: [String]
         package var ranges: RangeSet
-        /// Nodes whose rows are all fetched and merged: one, or a majority of those that had the ranges.
+        /// The nodes whose rows are all fetched and merged: one node, or a majority of the previous replicas.
         package var sources: [NodeID]
 
         package init(
@@ -23,12 +22,12 @@ package struct RangePull: Sendable, Hashable {
         }
     }
 
-    /// The change of the ring that it is for, or what else it is.
+    /// The ID of the ring change or other operation that the pull belongs to.
     package var id: UUID
-    /// What operators read: "Bootstrap", "Unbootstrap", …
+    /// The name shown to operators: "Bootstrap", "Unbootstrap", …
     package var title: String
     package var parts: [Part]
-    /// Whether the rows of `system.paxos` come along whose tokens are in the ranges.
+    /// Whether the rows of `system.paxos` in the ranges are fetched too.
     package var includesPaxos: Bool
     /// The keyspaces whose tombstones stay until the pull has ended, because a source may miss their deletions: it is a
     /// former replica, or becomes one before all tables are fetched.
@@ -44,11 +43,11 @@ package struct RangePull: Sendable, Hashable {
 
 /// Fetches ranges of tables for this node.
 package protocol RangeReceiver: Sendable {
-    /// Fetches all parts. The same may be asked for again, whole or in part: what comes twice does no harm.
+    /// Fetches all parts. It is safe to repeat a pull, in whole or in part.
     ///
-    /// - Parameter held: is told which tokens of which part are durable here now, with the rows of all its tables from all
-    ///   its sources; the whole part at the latest before this returns.
-    /// - Throws: when a part could not be fetched. What was held stays.
+    /// - Parameter held: called with the ranges of a part that are now durable on this node, for all its tables and
+    ///   from all its sources. The whole part is reported before this returns.
+    /// - Throws: if a part could not be fetched. Ranges that were already reported stay.
     func pull(
         _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
     ) async throws
@@ -57,22 +56,22 @@ package protocol RangeReceiver: Sendable {
     func incompleteRanges(of keyspace: String) -> RangeSet
 }
 
-/// Keeps what a node stores to what it owns.
+/// Removes the data that a node does not own.
 package protocol RangeKeeper: Sendable {
-    /// Says which tokens of each keyspace this node owns: the others may be removed. Nil when nothing may be.
+    /// Sets the ranges of each keyspace to keep. All others may be removed. Nil means that nothing may be removed.
     func keepOnly(_ owned: [String: RangeSet]?) async
-    /// Removes at once what keyspaces have beyond it; all of them when nil.
+    /// Immediately removes the data outside those ranges, from the given keyspaces or, with nil, from all.
     func cleanup(_ keyspaces: [String]?) async throws
 }
 
-/// What coordinators and replicas of a node do for a change of the ring.
+/// The operations that a ring change needs from a node's coordinators and replicas.
 package protocol PlacementKeeper: Sendable {
-    /// Returns once the node places data as of an epoch, or later, and no write of it is under way that was planned
-    /// before; false when that takes longer than `limit`.
+    /// Waits until the node routes by `epoch` or later, and none of its writes routed by an earlier placement is in
+    /// flight. Returns false after `limit`.
     func settle(at epoch: UInt64, within limit: Duration) async -> Bool
-    /// Returns once all writes that began before have ended, and no hint of this node waits for any of `nodes`; false when
-    /// that takes longer than `limit`.
+    /// Waits until all writes that started earlier have finished, and this node has no hints for any of `nodes`.
+    /// Returns false after `limit`.
     func arrive(at nodes: Set<NodeID>, within limit: Duration) async -> Bool
-    /// Refuses from now on what was planned by an older placement.
+    /// Rejects requests routed by an older placement from now on.
     func seal(_ epoch: UInt64) async
 }

@@ -1,19 +1,19 @@
 package import Cluster
 import DataModel
 
-/// What one node still fetches for a ring change, and from whom.
+/// The ranges that one node still has to fetch for a ring change, and their sources.
 package struct RangeSources: Sendable {
     /// What can be fetched now.
     package private(set) var parts: [RangePull.Part] = []
-    /// For each group of keyspaces, what the node needs in all and has not been handed over.
+    /// For each group of keyspaces, all ranges that the node needs and that have not been handed over.
     package private(set) var needed: [RangeSet] = []
-    /// What needs no fetching, because nobody else is left who had it.
+    /// The ranges that need no fetch, because no other previous replica is left.
     package private(set) var free: [RangeSet] = []
-    /// Those without whom something cannot be fetched.
+    /// The nodes that are down and block a fetch.
     package private(set) var missing: [NodeID] = []
 
     /// - Parameters:
-    ///   - held: what the node holds already, by the strategy of the group.
+    ///   - held: the ranges that the node already has, by the strategy of the group.
     ///   - isImpatient: see `ChangePlan.sources`.
     package init(
         _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: RangeSet], isImpatient: Bool = false

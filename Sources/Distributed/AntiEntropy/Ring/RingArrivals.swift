@@ -3,10 +3,10 @@ import DataModel
 import Environment
 import Primitives
 
-/// Finds out whether all that was written before has come to those who own more after a change of the ring.
+/// Checks that all earlier writes have reached the nodes that gain ranges in a ring change.
 ///
-/// A write that reached the owners of before and not those to come has failed for its client, and may have been read all
-/// the same: it is not to vanish when those who go are asked no more, and come back with a hint.
+/// A write that reached the old owners but not the new ones failed for its client, but may still have been read. It
+/// must not vanish when the old owners stop serving reads, only to reappear with a hint.
 struct RingArrivals: Sendable {
     let host: Host
     let local: NodeID
@@ -14,11 +14,11 @@ struct RingArrivals: Sendable {
     let keeper: any PlacementKeeper
     let log: MetadataLog
 
-    /// For one question: longer than writes take that nobody answers.
+    /// The timeout of one check. It is longer than an unanswered write takes to time out.
     private static let patience: Duration = .seconds(5)
     private static let margin: Duration = .seconds(1)
 
-    /// Has this node answer the questions of others. Called once, before messages come.
+    /// Registers the handler for checks from other nodes. Called once, before messages arrive.
     func register() {
         messenger.handle(.ringArrival) { message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
@@ -35,7 +35,7 @@ struct RingArrivals: Sendable {
         }
     }
 
-    /// Whether nothing that this node has written is still to come to those who gain by a change.
+    /// Whether all writes that this node coordinated have reached the nodes that gain ranges in a change.
     private func isSettled(_ change: RingChange, in metadata: ClusterMetadata) async -> Bool {
         let plan = ChangePlan(of: change, in: metadata) { _ in true }
         let gainers: [NodeID] = plan.groups.flatMap(\.moves).flatMap(plan.receivers).filter {
@@ -44,16 +44,16 @@ struct RingArrivals: Sendable {
         return await keeper.arrive(at: Set(gainers), within: RingArrivals.patience)
     }
 
-    /// Returns once the writes that are in flight now have ended, or have had the time to.
+    /// Waits until the writes that are in flight now have finished or timed out.
     func outlastWrites(during id: UUID, isAlive: @Sendable (NodeID) -> Bool) async throws {
         guard let metadata = log.current, let change = metadata.change(id) else { return }
         let alive: [NodeID] = metadata.members.filter { $0.state != .left }.map(\.id).filter(isAlive)
         _ = await missing(of: change, in: metadata, among: alive)
-        // Even if all have answered: coordinators do not track their Paxos commits.
+        // Wait even if all have responded, because coordinators do not track their Paxos commits.
         try await host.time.sleep(for: RingArrivals.patience)
     }
 
-    /// Asks all of some nodes at once; those that have not said that all has arrived.
+    /// Checks `nodes` concurrently, and returns those that have not confirmed that their writes arrived.
     func missing(of change: RingChange, in metadata: ClusterMetadata, among nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = change.id.bytes
         let settled: [NodeID] = await NodePoll(host: host, name: "arrival of writes").agreeing(among: nodes) { node in
@@ -63,7 +63,7 @@ struct RingArrivals: Sendable {
                     .ringArrival, body, to: node, timeout: RingArrivals.patience + RingArrivals.margin)
                 return true
             } catch {
-                // It is asked again.
+                // The caller retries.
                 return false
             }
         }

@@ -2,22 +2,22 @@ package import Cluster
 package import Environment
 import Primitives
 
-/// Makes sure that nobody works by a step of a change of the ring that is older than the one before the next.
+/// Ensures that all nodes have left the previous step of a ring change before the next step is taken.
 ///
-///     all that are up:  work by the step, end what was planned before ─▶ refuse what was planned before ─▶ enough?
+///     all live nodes: settle (apply the step, finish older requests) ─▶ seal (reject older requests) ─▶ enough?
 ///
-/// Those that are down, or cannot be reached, are refused once they come back: enough of every range's replicas, before
-/// and after the change, refuse what is planned by an older placement.
+/// Nodes that are down or unreachable are fenced: enough of every range's replicas, before and after the change, reject
+/// requests that were routed by an older placement.
 package final class RingBarrier: Sendable {
     private let host: Host
     private let local: NodeID
     private let messenger: any Messenger
     private let isAlive: @Sendable (NodeID) -> Bool
     private let keeper: any PlacementKeeper
-    /// Is told that a node knows an epoch that this one does not.
+    /// Called when a peer has an epoch that this node lacks.
     private let behind: @Sendable (UInt64, NodeID) -> Void
 
-    /// For one question; it is asked again as long as the node is up.
+    /// The timeout of one request. It is retried as long as the node is up.
     private static let patience: Duration = .seconds(5)
     private static let margin: Duration = .seconds(1)
     private static let pause: Duration = .milliseconds(200)
@@ -34,7 +34,7 @@ package final class RingBarrier: Sendable {
         self.behind = behind
     }
 
-    /// Has this node answer the questions of others. Called once, before messages come.
+    /// Registers the handler for barrier requests. Called once, before messages arrive.
     package func register() {
         messenger.handle(.ringBarrier) { [self] message in
             let question: (phase: RingMessages.Phase, epoch: UInt64)
@@ -42,7 +42,8 @@ package final class RingBarrier: Sendable {
                 question = try RingMessages.decodeBarrier(message.body)
             } catch { throw Refusal(code: RingMessages.refusesMalformed, reason: "\(error)") }
             behind(question.epoch, message.sender)
-            // A seal too: who has started anew since may be behind, and an epoch that nobody knows would refuse everybody.
+            // Settle before a seal too. A restarted node may be behind, and sealing an unknown epoch would reject all
+            // requests.
             guard await keeper.settle(at: question.epoch, within: RingBarrier.patience) else {
                 throw Refusal(
                     code: RingMessages.refusesUnsettled,
@@ -56,10 +57,10 @@ package final class RingBarrier: Sendable {
     /// Waits until the next step of a change may be taken.
     ///
     /// - Parameters:
-    ///   - epoch: that of the last step.
-    ///   - metadata: as it is or, for the first step of a change, as it would be.
-    ///   - wait: is told whose word is missing, and says whether to go on waiting.
-    /// - Throws: `CancellationError`; and what `wait` throws.
+    ///   - epoch: the epoch of the last step.
+    ///   - metadata: the current metadata or, for the first step of a change, the proposed one.
+    ///   - wait: called with the nodes whose confirmation is missing. It throws to stop waiting.
+    /// - Throws: `CancellationError`, and any error from `wait`.
     package func pass(
         _ epoch: UInt64, for change: RingChange, in metadata: ClusterMetadata,
         _ wait: @Sendable ([NodeID]) async throws -> Void
@@ -68,7 +69,7 @@ package final class RingBarrier: Sendable {
         // comes before any handover, fences this step too.
         let needsFence: Bool =
             !change.isForced && !change.isWithoutData && (change.dead == nil || epoch >= change.beganEpoch)
-        // One that is not among the members yet has planned nothing, and is asked all the same: it is to receive.
+        // A node that is not a member yet has routed no requests, but is included because it will receive data.
         let members: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)
         var settled: Set<NodeID> = []
         var sealed: Set<NodeID> = []
@@ -87,7 +88,7 @@ package final class RingBarrier: Sendable {
         }
     }
 
-    /// Those that have done it.
+    /// Runs a phase on `nodes`, and returns those that have completed it.
     func ask(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = RingMessages.encode(phase, epoch)
         return await NodePoll(host: host, name: "ring barrier").agreeing(among: nodes) { [self] node in
@@ -97,7 +98,7 @@ package final class RingBarrier: Sendable {
                     .ringBarrier, body, to: node, timeout: RingBarrier.patience + RingBarrier.margin)
                 return true
             } catch {
-                // It is asked again as long as it is up.
+                // The node is retried as long as it is up.
                 return false
             }
         }

@@ -1,28 +1,28 @@
 package import Cluster
 package import Primitives
 
-/// What nodes ask each other for a change of the ring.
+/// The messages for ring changes.
 ///
-///     ringBarrier   phase 1 (1 settle, 2 seal) │ epoch 8            answered by nothing
-///     ringPull      change 16                                       answered by a reception
-///     ringArrival   change 16                                       answered by nothing
-///     ringClear     ranges: count, (after 8, through 8) each        answered by nothing
-///     reception     state 1 │ held: count, (after 8, through 8) each │ words: length, UTF-8
+///     ringBarrier   phase 1 (1 settle, 2 seal) │ epoch 8            empty response
+///     ringPull      change 16                                       response: a reception
+///     ringArrival   change 16                                       empty response
+///     ringClear     ranges: count, (after 8, through 8) each        empty response
+///     reception     state 1 │ held: count, (after 8, through 8) each │ message: length, UTF-8
 package enum RingMessages {
     package enum Phase: UInt8, Sendable {
-        /// Work by the placement of the epoch, and end what was planned before.
+        /// Apply the epoch's placement, and finish the requests that were routed by an older one.
         case settle = 1
-        /// Refuse what was planned before.
+        /// Reject requests that were routed by an older placement.
         case seal = 2
     }
 
-    /// The node does not work by the placement yet.
+    /// The node has not applied the placement yet.
     package static let refusesUnsettled: UInt16 = 1
     package static let refusesMalformed: UInt16 = 2
     /// The node does not know the change, or has no part in it.
     package static let refusesUnknown: UInt16 = 3
 
-    /// Far more than a ring is cut into.
+    /// Far more ranges than any ring has.
     private static let maximumRangeCount = 1 << 18
     private static let maximumWordByteCount = 4_096
 
@@ -83,18 +83,18 @@ package enum RingMessages {
     }
 }
 
-/// How far a node is with what it fetches for a change of the ring.
+/// A node's progress in fetching its ranges for a ring change.
 package struct RangeReception: Sendable, Hashable {
     package enum State: UInt8, Sendable {
         case running = 1
-        /// It waits, for what the words say, and tries again.
+        /// The node is blocked for the reason in `words`, and keeps retrying.
         case waiting = 2
-        /// It has everything.
+        /// The node has all its data.
         case done = 3
     }
 
     package var state: State
-    /// The tokens of which it has everything that it needs.
+    /// The ranges that the node has fetched completely.
     package var held: RangeSet
     package var words: String
 

@@ -3,20 +3,20 @@ import DataModel
 import Environment
 import Primitives
 
-/// How a ring change gets its turn.
+/// How a ring change is started.
 ///
-///     changes of replication first ─▶ barrier ─▶ receivers clear what they held earlier ─▶ decided
+///     replication changes first ─▶ barrier ─▶ receivers clear their stale data ─▶ decided
 extension RingOperations {
     typealias Proposal = @Sendable (ClusterMetadata) throws -> (change: RingChange, begun: ClusterMetadata)
 
     private static let clearTimeout: Duration = .seconds(5)
-    /// How long a queued change of replication keeps its turn without beginning. Its steward may wait for a source that
-    /// this node takes for dead.
+    /// How long a queued replication change keeps its priority without starting. Its driver may be waiting for a source
+    /// that this node considers dead.
     private static let yieldNanoseconds: UInt64 = 120_000_000_000
 
     /// Begins the change of a node.
     ///
-    /// - Parameter request: stands for the change until it begins, and has its ID.
+    /// - Parameter request: represents the change until it begins, and has its ID.
     func begin(
         _ request: RingChange, within timeout: Duration, waitsForTurn: Bool = false,
         _ make: @escaping @Sendable (ClusterMetadata) throws -> (change: RingChange, member: Member)
@@ -37,13 +37,13 @@ extension RingOperations {
             }
         } catch RingFailure.withdrawn {
             aborted.insert(request.id)
-            // A request that still waits on another node gives it up again.
+            // A request that is still waiting on another node declares the loss again.
             if let node = request.dead { try await revokeLoss(of: node) }
             throw RingFailure.withdrawn
         }
     }
 
-    /// Begins a change once everybody works by the last placement: a step must have only neighbours.
+    /// Begins a change once all nodes have applied the last placement, so that only adjacent steps are in use.
     ///
     /// - Parameters:
     ///   - request: the ID of its entry in `requested`, if it has one.
@@ -79,11 +79,11 @@ extension RingOperations {
             } catch RingChangeRefused.superseded {
                 guard time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
             } catch let refusal as RingChangeRefused where refusal.isAboutTurn {
-                // The changes of dead nodes get each other unstuck, so the one in the way is going to end.
+                // The changes of dead nodes unblock each other, so the conflicting change will end.
                 let mayWait: Bool = waitsForTurn || dead(present).map(present.lostNodes.contains) == true
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
                 if !mayWait {
-                    // It may have ended in the moment.
+                    // The conflicting change may have just ended.
                     _ = try await parts.log.change(timeout: settings.changeTimeout, provesNoChange: true) { _ in nil }
                     hasAsked = true
                     continue
@@ -92,7 +92,7 @@ extension RingOperations {
             pauseCount = min(pauseCount + 1, 10)
             let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
             try await time.sleep(for: .milliseconds(milliseconds))
-            // Nobody tells a node that is no member yet.
+            // Metadata changes are not sent to a node that is not a member yet.
             await parts.log.refresh()
         }
     }
@@ -104,7 +104,7 @@ extension RingOperations {
         if request.kind == .remove, parts.liveness.isAlive(request.node) { throw .isAlive(request.node) }
     }
 
-    /// Keeps a requested change and its repetitions from beginning; false if there is none, or one has begun all the same.
+    /// Withdraws a requested change and its repetitions. Returns false if there is none, or one has begun anyway.
     func withdraw(_ id: UUID) async throws -> Bool {
         guard let request = requested[id] else { return false }
         let ids: [UUID] = requested.values.filter { $0.kind == request.kind && $0.node == request.node }.map(\.id)
@@ -113,7 +113,7 @@ extension RingOperations {
         return aborted.isSuperset(of: ids)
     }
 
-    /// The changes of nodes that were asked for on this node and have not begun. A repeated command counts once.
+    /// The node changes that were requested on this node and have not begun. A repeated command counts once.
     package var requestedChanges: [RingChange] {
         var found: [RingChange] = []
         for request in requested.values.sorted(by: { ($0.id.high, $0.id.low) < ($1.id.high, $1.id.low) }) {
@@ -177,7 +177,7 @@ extension RingOperations {
         }
     }
 
-    /// While the first barrier is waited for: nobody gossips with a node that is no member yet, nor tells it of changes.
+    /// Rechecks the cluster while waiting for the first barrier. A non-member gets neither gossip nor metadata updates.
     private func lookAround(for change: RingChange, since known: ClusterMetadata) async throws {
         try checkStillWanted(change.id)
         if known.member(local) == nil {
@@ -193,9 +193,9 @@ extension RingOperations {
         }
     }
 
-    /// Has the members that gain ranges delete what they still hold of them from an earlier ownership.
+    /// Makes the members that gain ranges delete their stale data in them from an earlier ownership.
     ///
-    /// - Returns: those that do it before they fetch, because they are down or must spare another keyspace.
+    /// - Returns: the members that defer this until they fetch, because they are down or must spare another keyspace.
     func clearGainers(
         of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata
     ) async throws -> [NodeID] {
@@ -204,7 +204,7 @@ extension RingOperations {
         let wanted: [NodeID: RangeSet] = clearing.requests
         var open: [NodeID] = wanted.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
-            // One that has come up since the barrier would keep the ranges that it still believes to own.
+            // A node that has come up since the barrier would keep the ranges that it still believes it owns.
             let current: [NodeID] = await barrier.ask(.settle, present.placementEpoch, asked)
             for node in asked where !current.contains(node) {
                 note(change, "Waiting for \(node) to answer before the change begins")
@@ -241,7 +241,7 @@ extension RingOperations {
 }
 
 extension RingChangeRefused {
-    /// Whether another change is in the way, and nothing else.
+    /// Whether the only obstacle is another change.
     fileprivate var isAboutTurn: Bool {
         switch self {
         case .busy, .changingReplication: true

@@ -3,35 +3,34 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// How a change of the ring that somebody waited for has ended.
+/// The outcome of a ring change.
 package enum RingChangeEnd: Sendable, Hashable {
     case done
-    /// It was taken back.
     case aborted
 }
 
-/// Why a change of the ring was not begun, beside what the ring itself forbids.
+/// Why a ring operation failed, apart from the rules of the ring itself (`RingChangeRefused`).
 package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Nodes that are up did not take part in time.
+    /// Required nodes did not respond in time.
     case noBarrier([NodeID])
-    /// The node is up, so that it can do it itself.
+    /// The node is up, so it can be decommissioned instead.
     case isAlive(NodeID)
     case isSelf
     case notMember
     case timedOut
-    /// A node that was named as lost still answers somebody.
+    /// A node that was declared lost still responds to a peer.
     case isHeard(NodeID)
-    /// A cleanup has left ranges of these keyspaces, which their new owners may not have.
+    /// A cleanup has kept ranges of these keyspaces, because their new owners may not have them.
     case retainsRanges(keyspaces: [String])
-    /// A cleanup has left ranges of these keyspaces, which this node owns again and has yet to repair.
+    /// A cleanup has kept ranges of these keyspaces, which this node owns again and has yet to repair.
     case repairsRegained(keyspaces: [String])
-    /// A rebuild could not bring the rows that it recovered to the other replicas.
+    /// A rebuild could not send the rows that it recovered to the other replicas.
     case unrepaired(table: String, reason: String)
     /// The ring changed during a cleanup.
     case interrupted
     case cannotForceDecommission
     case noNodes
-    /// The change was aborted while it waited for its turn.
+    /// The change was aborted while it was waiting to begin.
     case withdrawn
     /// The node died during its decommission.
     case isDecommissioning(NodeID)
@@ -68,17 +67,17 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// What operators and starting nodes ask for.
+/// The commands that operators and starting nodes issue.
 extension RingOperations {
     // MARK: Beginning
 
-    /// Begins to make this node own tokens; `end(of:)` tells how that ends.
+    /// Starts the bootstrap of this node. `end(of:)` returns the outcome.
     ///
     /// - Parameters:
-    ///   - entry: this node, as it is to be among the members.
-    ///   - tokens: chosen anew for every attempt, because others may come first.
-    ///   - isWithoutData: whether it comes without the data.
-    ///   - timeout: for how long it waits for its turn.
+    ///   - entry: this node's future member entry.
+    ///   - tokens: called for every attempt, because another change may come first.
+    ///   - isWithoutData: whether to skip streaming.
+    ///   - timeout: how long to wait for conflicting changes.
     package func join(
         _ entry: Member, replacing replaced: NodeID? = nil, isWithoutData: Bool = false, within timeout: Duration,
         tokens: @escaping @Sendable (ClusterMetadata) throws -> [Token]
@@ -96,7 +95,7 @@ extension RingOperations {
             // A replacement takes over a dead node's share of every quorum, so it always streams.
             change.isWithoutData = isWithoutData && replaced == nil
             var member: Member = entry
-            // Two members may not have one token.
+            // Two members must not have the same token.
             member.tokens = replaced == nil ? change.tokens : []
             if let replaced, before.member(replaced)?.state != .normal {
                 throw RingChangeRefused.wrongState(replaced, before.member(replaced)?.state ?? .left)
@@ -106,7 +105,7 @@ extension RingOperations {
         return id
     }
 
-    /// Begins to hand over all that this node has.
+    /// Starts the decommission of this node.
     package func decommission(isForced: Bool, id: UUID? = nil) async throws -> UUID {
         let local: NodeID = self.local
         if let running = parts.log.current?.change(of: local), running.kind == .leave { return running.id }
@@ -127,9 +126,9 @@ extension RingOperations {
         return id
     }
 
-    /// Begins to take a dead node out; others get what it had from those who have it too.
+    /// Starts the removal of a dead node. The new replicas stream its ranges from the remaining ones.
     ///
-    /// - Parameter isForced: whether what is there is enough where too few of those are up that have it.
+    /// - Parameter isForced: whether to proceed with the available data if too few replicas are up.
     package func remove(_ node: NodeID, isForced: Bool = false, id: UUID? = nil) async throws -> UUID {
         guard node != local else { throw RingFailure.isSelf }
         guard parts.log.current?.member(local)?.state.isOwner == true else { throw RingFailure.notMember }
@@ -158,7 +157,7 @@ extension RingOperations {
         return id
     }
 
-    /// Begins to give this node other tokens.
+    /// Starts moving this node to other tokens.
     package func move(to tokens: [Token], id: UUID? = nil) async throws -> UUID {
         let local: NodeID = self.local
         let sorted: [Token] = Set(tokens).sorted()
@@ -176,11 +175,11 @@ extension RingOperations {
         return id
     }
 
-    // MARK: While it goes on
+    // MARK: Changes in progress
 
-    /// Waits until a change is over.
+    /// Waits until a change has ended.
     ///
-    /// - Parameter tell: told how far it is, from time to time, where this node drives it.
+    /// - Parameter tell: called periodically with the progress, if this node drives the change.
     package func end(
         of id: UUID, _ tell: @Sendable (Progress) -> Void = { _ in }
     ) async throws -> RingChangeEnd {
@@ -198,23 +197,23 @@ extension RingOperations {
         throw MetadataFailure.stopped
     }
 
-    /// How far a change is that this node drives.
+    /// Returns the progress of a change that this node drives.
     package func progress(of id: UUID) -> Progress? { progress[id] }
 
-    /// Goes on with a change at once, as its driver when the present one is down.
+    /// Resumes a change by taking over as its driver if the current driver is down.
     package func resume(_ id: UUID) async throws {
         guard let change = parts.log.current?.change(id) else { throw RingChangeRefused.noSuchChange }
         guard change.driver != local, !parts.liveness.isAlive(change.driver) else { return }
         try await takeOver(id)
     }
 
-    /// Ends a change without the data that is still missing.
+    /// Completes a change without streaming the data that is still missing.
     package func force(_ id: UUID) async throws {
         try refuseToForceDecommission(parts.log.current?.change(id))
         try await takeOver(id, isWithoutData: true)
     }
 
-    /// A node that has left keeps nothing, so ranges that it could not hand over would be gone.
+    /// A node that has left keeps nothing, so ranges that it could not hand over would be lost.
     func refuseToForceDecommission(_ change: RingChange?) throws(RingFailure) {
         if let change, change.kind == .leave, !change.isAborting { throw .cannotForceDecommission }
     }
@@ -230,7 +229,7 @@ extension RingOperations {
         }
     }
 
-    /// Takes a change back, also one that still waits for its turn on this node.
+    /// Aborts a change, including one that is still waiting to begin on this node.
     package func abort(_ id: UUID) async throws {
         if try await withdraw(id) { return }
         let local: NodeID = self.local
@@ -248,7 +247,7 @@ extension RingOperations {
         aborted.insert(id)
     }
 
-    /// Takes a node out at once, without its data.
+    /// Removes a node immediately, without streaming its data.
     package func assassinate(_ node: NodeID) async throws {
         if await witness.isHeard(node) { try await witness.waitUntilUnheard(node) }
         try await recoverVotersIfNeeded(without: node)
@@ -257,7 +256,7 @@ extension RingOperations {
             var removal: RingChange = RingChange(
                 id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: local)
             removal.isWithoutData = true
-            // If it cannot begin, the edit below says why.
+            // If the removal cannot begin, the edit below throws the reason.
             if let begun = try? present.beginning(removal, member) {
                 waitingToBegin[removal.id] = removal
                 defer { (waitingToBegin[removal.id], progress[removal.id]) = (nil, nil) }
@@ -279,18 +278,18 @@ extension RingOperations {
 }
 
 extension ClusterMetadata {
-    /// Whether the node of a change that is over has other tokens than the change was to give it.
+    /// Whether the node of a finished change does not have the tokens that the change was to give it.
     fileprivate func lacksEffect(of change: RingChange) -> Bool {
         guard change.kind != .replication, let member = member(change.node) else { return false }
         return Set(member.tokens) != Set(change.tokens)
     }
 
-    /// The keyspaces of which a node keeps ranges that their owners never got.
+    /// Returns the keyspaces in which a node retains ranges that were never streamed to their owners.
     func keyspaces(unstreamedAt node: NodeID) -> [String] {
         schema.keyspaces.keys.filter { !retained[$0, node].unstreamed.isEmpty }.sorted()
     }
 
-    /// The keyspaces of users of which a node has data that no other node has, or none that is not lost.
+    /// Returns the user keyspaces in which a node has data that no other node has, apart from lost ones.
     package func keyspaces(heldOnlyBy node: NodeID) -> [String] {
         let topology = Topology(self, local: node)
         let owned: [String] = keyspacesByStrategy.filter { strategy, _ in
@@ -300,7 +299,7 @@ extension ClusterMetadata {
         }.flatMap(\.keyspaces).filter { !ClusterMetadata.ownKeyspaces.contains($0) }
         return Set(owned + keyspaces(unstreamedAt: node)).sorted()
     }
-    /// Refuses what would leave fewer nodes than copies, unless `isForced`; and always what would leave none.
+    /// Throws if no node would remain or, unless `isForced`, fewer nodes than a replication factor.
     fileprivate func checkDeparture(of node: NodeID, isForced: Bool) throws {
         let rest: [Member] = members.filter { $0.id != node && $0.state == .normal }
         guard !rest.isEmpty else { throw RingChangeRefused.lastNode }

@@ -6,11 +6,11 @@ import Primitives
 
 extension RingOperations {
     private enum Waiting: Error {
-        /// The change has gone on, or is another node's.
+        /// The change has advanced, or another node now drives it.
         case isOver
     }
 
-    /// Brings a change to its end, whatever that takes, as long as it is this node's to do so.
+    /// Drives a change to completion, retrying after failures, for as long as this node is its driver.
     func driveToTheEnd(_ id: UUID) async {
         while !isStopped {
             guard let metadata = parts.log.current, let change = metadata.change(id), change.driver == local else {
@@ -37,7 +37,8 @@ extension RingOperations {
         if change.isAborting { return try await stepBack(change, in: metadata) }
         let remaining: RangeSet = metadata.remaining(of: change)
         let passed: UInt64 = self.passed[change.id] ?? 0
-        // What is at its start has been so since the change began; for its end all has to have been handed over for all.
+        // Streaming needs only the barrier for the start of the change. Ending it needs the barrier for the last
+        // handover.
         let wanted: UInt64 = remaining.isEmpty ? change.stepEpoch : change.beganEpoch
         if passed < wanted { return try await pass(change, in: metadata) }
         if remaining.isEmpty {
@@ -48,7 +49,7 @@ extension RingOperations {
         try await gather(change, remaining, in: metadata)
     }
 
-    /// Waits until everybody works by the last step.
+    /// Waits until all nodes have applied the last step.
     private func pass(_ change: RingChange, in metadata: ClusterMetadata) async throws {
         try await barrier.pass(change.stepEpoch, for: change, in: metadata) { missing in
             try await self.wait(for: missing, change, in: metadata)
@@ -63,7 +64,7 @@ extension RingOperations {
         else { throw Waiting.isOver }
     }
 
-    /// Asks those who gain how far they are, and hands over what all of them hold.
+    /// Polls the receivers for their progress, and hands over the ranges that all of them have fetched.
     private func gather(_ change: RingChange, _ remaining: RangeSet, in metadata: ClusterMetadata) async throws {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
         let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
@@ -103,7 +104,7 @@ extension RingOperations {
 
     private func reception(of id: UUID, at node: NodeID, in metadata: ClusterMetadata) async -> RangeReception? {
         if node == local {
-            // Asking the others may have taken long.
+            // Polling the other receivers may have taken a long time.
             guard confidence.update(metadata) else { return nil }
             let reception: RangeReception? = await receptions.proceed(with: id, in: metadata)
             await receptions.reportBypassed(in: id) { await self.noteBypassed($0) }
@@ -115,14 +116,14 @@ extension RingOperations {
                 .ringPull, Array(id.bytes), to: node, timeout: .seconds(5))
             return try RingMessages.decodeReception(answer)
         } catch {
-            // It is asked again; what it has is not lost.
+            // The node is polled again, and keeps what it has fetched.
             return nil
         }
     }
 
-    /// Whether what was written before everybody read by the last step has come to those who gain, as far as those know that
-    /// are up; or has been waited for long enough: hints may be held back by hand. What is written later and does not
-    /// come to them is found by whoever reads it, because those who go are read too.
+    /// Whether the live nodes confirm that their writes from before the last step have reached the receivers. Also true
+    /// after a timeout, because an operator may have paused hints. A later write that misses the receivers is found by
+    /// the next read, because the former replicas are read too.
     private func haveArrived(_ change: RingChange, in metadata: ClusterMetadata) async throws -> Bool {
         if change.isWithoutData { return true }
         let members: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)
@@ -138,7 +139,8 @@ extension RingOperations {
         return false
     }
 
-    /// - Parameter streamed: the nodes that have streamed their part of the ranges; nil when the change streams nothing.
+    /// - Parameter streamed: the nodes that have streamed their part of the ranges, or nil if the change streams
+    ///   nothing.
     private func handOver(_ change: RingChange, _ ranges: RangeSet, streamed: Set<NodeID>?) async throws {
         let now: Int64 = host.time.wallMicroseconds
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in

@@ -2,9 +2,9 @@ package import Cluster
 import Environment
 import Primitives
 
-/// What keeps lost nodes from blocking their own removal.
+/// Keeps lost nodes from blocking their own removal.
 extension RingOperations {
-    /// Chooses new metadata voters when a majority of them is lost for good.
+    /// Chooses new metadata voters when a majority of them is permanently lost.
     package func recoverVoters(without lost: Set<NodeID>) async throws {
         guard !lost.contains(local) else { throw RingFailure.isSelf }
         for node in lost.sorted() {
@@ -24,9 +24,11 @@ extension RingOperations {
         }
     }
 
-    /// Unblocks the changes that wait for a node which is about to be removed or replaced, since they are in the way of that.
+    /// Unblocks the changes that wait for a node that is about to be removed or replaced, because they block that
+    /// operation.
     ///
-    /// A change of replication is taken back and begins again afterwards. Changes of other nodes are told that the node is lost.
+    /// A replication change is aborted and starts again afterward. For changes of other nodes, the node is declared
+    /// lost.
     ///
     /// - Returns: whether the metadata has changed.
     @discardableResult
@@ -43,9 +45,9 @@ extension RingOperations {
         return try await declareLost(node)
     }
 
-    /// Records that nobody is to wait for a node which is about to be removed or replaced.
+    /// Records that no change should wait for a node that is about to be removed or replaced.
     ///
-    /// - Returns: false when it is up, or is known to be lost already.
+    /// - Returns: false if the node is up or already declared lost.
     @discardableResult
     func declareLost(_ node: NodeID) async throws -> Bool {
         guard parts.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
@@ -61,9 +63,9 @@ extension RingOperations {
         return true
     }
 
-    /// Has ring changes and self-healing wait for a node again, after its removal or replacement was called off.
+    /// Makes ring changes and self-healing wait for a node again, after its removal or replacement was aborted.
     ///
-    /// - Returns: false if it has to stay given up.
+    /// - Returns: false if the node must stay declared lost.
     @discardableResult
     package func revokeLoss(of node: NodeID) async throws -> Bool {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
@@ -74,7 +76,8 @@ extension RingOperations {
 }
 
 extension ClusterMetadata {
-    /// Nil if the node is not given up, or must stay so: a change needs that, or most voters would be down with it.
+    /// Returns nil if the node is not declared lost, or must stay so because a change needs that or most voters would
+    /// be down.
     func revokingLoss(of node: NodeID, isAlive: (NodeID) -> Bool) -> ClusterMetadata? {
         guard lostNodes.contains(node), !changes.contains(where: { $0.dead == node }) else { return nil }
         var after: ClusterMetadata = self

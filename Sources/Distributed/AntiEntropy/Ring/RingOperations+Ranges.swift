@@ -3,14 +3,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// What operators do about the ranges of one node: fetch them again, and delete those that it does not own.
+/// The operator commands for one node's ranges: rebuild and cleanup.
 extension RingOperations {
-    /// Fetches everything that this node owns from the nodes of a datacenter, or from any.
+    /// Fetches all ranges that this node owns from one datacenter, or from any.
     ///
     /// - Parameters:
-    ///   - keyspaces: all when nil.
-    ///   - tell: is told what the rebuild waits for.
-    ///   - omitted: is told before each fetch which needed replicas are down.
+    ///   - keyspaces: nil for all.
+    ///   - tell: called with what the rebuild is waiting for.
+    ///   - omitted: called before each fetch with the needed replicas that are down.
     package func rebuild(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void = { _ in },
         omitted: @Sendable ([NodeID]) -> Void = { _ in }
@@ -37,7 +37,7 @@ extension RingOperations {
         }
     }
 
-    /// Brings recovered rows to the other replicas, which may be new too and count as complete without them.
+    /// Sends recovered rows to the other replicas, which may be new too and count as complete without them.
     func repair(_ recovered: [RebuildPlan.Recovery]) async throws {
         guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
         let topology: Topology = Topology(metadata, local: local)
@@ -100,19 +100,19 @@ extension RingOperations {
                 // A source may have lost a range and regained it, which leaves the next plan the same.
                 fetched = intactRebuilds[id] == nil ? nil : (plan, metadata.placementEpoch)
             } catch StreamFailure.cancelled where parts.log.current?.placementEpoch != metadata.placementEpoch {
-                // A cleanup has cancelled it, because this node has lost some of the ranges.
+                // A cleanup has canceled the pull, because this node has lost some of the ranges.
                 fetched = nil
             }
         }
     }
 
-    /// Deletes what this node holds of ranges from an earlier ownership, by keyspace. It must not have served them since.
+    /// Deletes this node's data in ranges from an earlier ownership, by keyspace. It must not have served them since.
     package func discardStaleRows(in ranges: [String: RangeSet]) async throws { try await cleaner.discard(ranges) }
 
-    /// Removes at once what keyspaces have beyond what this node owns.
+    /// Immediately removes the data of `keyspaces` that this node does not own.
     ///
-    /// - Parameter isForced: whether that includes ranges which were never streamed to their new owners.
-    /// - Throws: `RingFailure` when it has left such ranges, after it has removed the others.
+    /// - Parameter isForced: whether to include ranges that were never streamed to their new owners.
+    /// - Throws: `RingFailure` if it has kept such ranges, after it has removed the others.
     package func cleanup(
         _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) throws -> Void = { _ in }
     ) async throws {
@@ -157,15 +157,16 @@ extension RingOperations {
     }
 }
 
-/// Where a rebuild fetches each range from.
+/// The sources from which a rebuild fetches each range.
 struct RebuildPlan: Sendable {
     typealias Recovery = (keyspace: String, node: NodeID, ranges: RangeSet)
 
     private(set) var parts: [RangePull.Part] = []
-    /// What it fetches from former owners that never streamed it, except ranges that are moving: their next owner may
-    /// have streamed them already. Ranges with a replica that is down are left out too, because they cannot be repaired.
+    /// The ranges that are fetched from former owners that never streamed them. Omits ranges that are moving, because
+    /// their next owner may have streamed them already, and ranges with a replica down, because they cannot be
+    /// repaired.
     private(set) var recovered: [Recovery] = []
-    /// The keyspaces of which it fetches anything from such former owners.
+    /// The keyspaces in which anything is fetched from such former owners.
     private var retainedKeyspaces: Set<String> = []
     /// The replicas that are down, and without which the sources do not intersect every quorum or a range stays retained.
     private(set) var missing: Set<NodeID> = []
@@ -253,10 +254,10 @@ struct RebuildPlan: Sendable {
         }
     }
 
-    /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, they include
-    /// enough of the other datacenters alone: the node's own may be as empty as the node.
+    /// Returns the live replicas that intersect every quorum. Unless a datacenter is named, the remote ones alone must
+    /// be sufficient, because the local datacenter may be as empty as this node.
     ///
-    /// - Parameter needsAll: whether to take every replica that is up, of the datacenter if one is named.
+    /// - Parameter needsAll: whether to use every live replica, restricted to the datacenter if one is named.
     private static func sources(
         _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool,
         needsAll: Bool
@@ -284,7 +285,7 @@ struct RebuildPlan: Sendable {
     }
 }
 
-/// A range that nobody can be asked for.
+/// A range for which a rebuild finds no source.
 package struct RebuildFailure: Error, CustomStringConvertible {
     package let keyspace: String
     package let range: RingRange

@@ -3,7 +3,8 @@ import DataModel
 import Environment
 import Primitives
 
-/// Unstreamed ranges that a change returns to their former owner, beside replicas that may never have got the rows.
+/// Unstreamed ranges that a change returns to their former owner, alongside replicas that may never have received the
+/// rows.
 struct RegainedRanges: Hashable, Sendable {
     let keyspace: String
     let keeper: NodeID
@@ -36,7 +37,7 @@ extension ClusterMetadata {
         return found
     }
 
-    /// Leaves regained ranges listed as unstreamed, so that backups refuse them until they are repaired.
+    /// Leaves regained ranges listed as unstreamed, so that backups reject them until they are repaired.
     mutating func retainRegained(since before: ClusterMetadata, except repaired: Set<RegainedRanges> = []) {
         for regained in regainedRanges(since: before) where !repaired.contains(regained) {
             retained[regained.keyspace, regained.keeper].addUnstreamed(regained.ranges, isPartial: false)
@@ -45,12 +46,12 @@ extension ClusterMetadata {
 }
 
 extension RingOperations {
-    /// A repair may read much, so the pauses between failed attempts grow up to this.
+    /// The maximum backoff between failed attempts. It is long because a repair may read a lot of data.
     private static let longestReleasePause: Duration = .seconds(300)
 
-    /// Brings the rows of regained ranges to the other replicas, before a change ends.
+    /// Sends the rows of regained ranges to the other replicas, before a change ends.
     ///
-    /// - Returns: those that were repaired. The change does not wait for the others, which stay retained.
+    /// - Returns: the ranges that were repaired. The change does not wait for the others, which stay retained.
     func repairRegained(by change: RingChange, in metadata: ClusterMetadata) async throws -> Set<RegainedRanges> {
         let after: ClusterMetadata = try metadata.ending(change.id, after: change.stepEpoch)
         let cuts: RepairCuts = RepairCuts()
@@ -86,7 +87,7 @@ extension RingOperations {
         }
     }
 
-    /// Says whether the unstreamed ranges of some keyspaces wait for the operator, or only for this node's repair.
+    /// Returns the error that tells whether the unstreamed ranges wait for the operator or only for this node's repair.
     func failure(retaining keyspaces: [String], in metadata: ClusterMetadata) -> RingFailure {
         let owned: [RebuildPlan.Recovery] = ownedUnstreamed(in: metadata)
         let foreign: [String] = keyspaces.filter { name in

@@ -3,22 +3,22 @@ import DataModel
 import Environment
 package import Primitives
 
-/// Puts the replications of the schema into effect. The member with the lowest id that is up does it, so that it needs no
-/// operator and survives any node.
+/// Puts the replication settings of the schema into effect. The live member with the lowest ID does this, so it needs
+/// no operator and survives the failure of any node.
 extension RingOperations {
     /// A ring change as operators see it.
     package struct Report: Sendable {
         package let change: RingChange
-        /// Whether it has yet to begin.
+        /// Whether the change has yet to begin.
         package let isQueued: Bool
-        /// How far it is; known only to the node that drives it.
+        /// Known only on the node that drives the change.
         package let progress: Progress?
-        /// What it waits for; empty for nothing.
+        /// What the change is waiting for, or empty.
         package let words: String
-        /// The other node that is to begin it, and that alone knows what delays that.
+        /// The other node that will begin the change. Only that node knows what delays it.
         var steward: Member?
 
-        /// What it waits for, or else where to find that out.
+        /// What the change is waiting for, or else where to find that out.
         package var explanation: String {
             guard words.isEmpty, let address = steward?.internode.hostText else { return words }
             return "Waiting for \(address) to begin it. Run 'nodetool ringchanges' on that node for details"
@@ -51,7 +51,7 @@ extension RingOperations {
                         try await steer(keyspace)
                         stewardFailures[keyspace] = nil
                     } catch {
-                        // It is tried again in the next round.
+                        // Retry in the next round.
                         stewardFailures[keyspace] = "\(error)"
                     }
                 }
@@ -108,24 +108,27 @@ extension RingOperations {
         return change.id
     }
 
-    /// The nodes that are down and that a queued replication needs; nil while other changes have the turn, or it has no nodes.
+    /// Returns the down nodes that block a queued replication. Nil while other changes come first, or if it has no
+    /// nodes.
     private func obstacles(to target: KeyspaceReplication, in metadata: ClusterMetadata) -> [NodeID]? {
         let change: RingChange = self.change(RingOperations.queuedID, to: target)
         if lacksNodes(change, in: metadata) { return nil }
         return (try? metadata.beginning(replication: change)).map { plan(change, in: $0).obstacles }
     }
 
-    /// Whether the last node has left the datacenters of a queued replication. It would hand all ranges to nobody.
+    /// Whether the last node has left the datacenters of a queued replication, so that its ranges would have no
+    /// replicas.
     private nonisolated func lacksNodes(_ change: RingChange, in metadata: ClusterMetadata) -> Bool {
         guard let strategy = Topology(metadata, local: .none).targetStrategy(of: change), strategy.totalFactor ?? 0 > 0
         else { return false }
         return metadata.members.allSatisfy { $0.state == .left || strategy.factor(in: $0.datacenter) == 0 }
     }
 
-    /// Stands for the id of a change that has not begun.
+    /// The placeholder ID of a change that has not begun.
     static let queuedID = UUID(high: 0, low: 0)
 
-    /// The keyspaces whose change of replication has the turn and is going to end by itself.
+    /// Returns the keyspaces whose replication change is running or ready to begin, and will finish without
+    /// intervention.
     func replicationsInProgress(in metadata: ClusterMetadata) -> [String] {
         let running: [RingChange] = metadata.changes.filter {
             $0.target != nil && plan($0, in: metadata).obstacles.isEmpty
@@ -134,9 +137,9 @@ extension RingOperations {
         return (running.compactMap(\.target) + queued).map(\.keyspace)
     }
 
-    /// Returns once the replication of some keyspaces, or of all when nil, is in effect.
+    /// Waits until the replication of `keyspaces`, or of all with nil, is in effect.
     ///
-    /// - Parameter tell: is told what that waits for, and ends the wait if it throws.
+    /// - Parameter tell: called with the reason for the wait. It throws to stop waiting.
     package func waitForReplication(of keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void) async throws {
         while let report = reports.first(where: {
             $0.change.target.map { keyspaces?.contains($0.keyspace) ?? true } == true
@@ -148,7 +151,7 @@ extension RingOperations {
         }
     }
 
-    /// The changes that are under way, then those that wait for their turn.
+    /// The changes in progress, followed by the queued ones.
     package var reports: [Report] {
         guard let metadata = parts.log.current else { return [] }
         var reports: [Report] = metadata.changes.map { change in
@@ -197,9 +200,9 @@ extension RingOperations {
             "Its coordinator \(change.driver) is down. Start it, or run 'nodetool bootstrap resume' to coordinate it from this node"
     }
 
-    /// Lets a change, under way or queued, go on with the replicas that are up.
+    /// Lets a running or queued change proceed with the replicas that are up.
     ///
-    /// - Returns: the id of the change.
+    /// - Returns: the ID of the change.
     package func goOnWithoutMissingReplicas(_ report: Report) async throws -> UUID {
         if report.isQueued, let target = report.change.target { return try await begin(target, isForced: true) }
         try refuseToForceDecommission(report.change)

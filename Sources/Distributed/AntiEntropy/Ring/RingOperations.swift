@@ -4,14 +4,13 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// Changes the ring: begins changes, brings those to their end that this node drives, and fetches what others' changes
-/// make it own.
+/// Runs ring changes. It begins changes, drives those that this node is the driver of, and fetches the ranges that this
+/// node gains in any change.
 ///
-///     begin ─▶ barrier ─▶ those who gain fetch ─▶ what they hold is handed over … all of it ─▶ barrier ─▶ end
-///                                    abort ─▶ barrier ─▶ given back ─▶ barrier ─▶ as it was
+///     begin ─▶ barrier ─▶ receivers fetch ─▶ fetched ranges are handed over … all of them ─▶ barrier ─▶ end
+///                                    abort ─▶ barrier ─▶ given back ─▶ barrier ─▶ original ring
 ///
-/// A change is in the cluster's metadata, so a node that stops goes on where it was when it comes back, and another may
-/// take its place.
+/// A change is recorded in the cluster metadata, so a restarted driver resumes it, and another node can take over.
 package actor RingOperations {
     package struct Parts: Sendable {
         package var host: Host
@@ -22,20 +21,20 @@ package actor RingOperations {
         package var keeper: any PlacementKeeper
         package var receiver: any RangeReceiver
         package var ranges: any RangeKeeper
-        /// Has others take what this node, which leaves, keeps of theirs: hints and batches. Says what it still waits for; nil
-        /// when that is nothing.
+        /// Transfers the hints and batchlog entries of this leaving node to peers. Returns what it is still waiting
+        /// for, or nil if it is done.
         package var takeLeave: @Sendable () async -> String?
-        /// This node does not leave, or no longer.
+        /// Called when this node is not, or no longer, leaving.
         package var stay: @Sendable () async -> Void
-        /// Passes on what is kept for a node that is gone for good.
+        /// Passes on the data that is stored for a node that has left permanently.
         package var forget: @Sendable (NodeID) async -> Void
-        /// Is told what a change that this node drives waits for, once for each reason.
+        /// Called with what a change that this node drives is waiting for, once per reason.
         package var waits: @Sendable (RingChange, String) -> Void = { _, _ in }
-        /// Is told why regained ranges of a keyspace still count as not streamed.
+        /// Called with the reason why regained ranges of a keyspace still count as unstreamed.
         package var keepsRegained: @Sendable (_ keyspace: String, _ reason: String) -> Void = { _, _ in }
-        /// The newest formats that all of some nodes know.
+        /// Returns the newest format version that all given nodes support.
         package var commonFormats: @Sendable ([NodeID]) async -> Formats = { _ in .newest }
-        /// All tables that the cluster shares.
+        /// Returns all non-local tables.
         package var repairTables: @Sendable () -> [RepairTable] = { [] }
 
         package init(
@@ -59,31 +58,31 @@ package actor RingOperations {
     }
 
     package struct Settings: Sendable {
-        /// Between two questions to those who fetch.
+        /// The interval for polling the receivers.
         package var interval: Duration = .milliseconds(200)
-        /// Between two steps that hand something over, unless it is the last.
+        /// The minimum interval between handovers, except for the last one.
         package var handOverInterval: Duration = .seconds(2)
-        /// After an attempt that failed.
+        /// The delay after a failed attempt.
         package var pause: Duration = .seconds(1)
-        /// For writes to arrive where they are missing, before a change ends all the same.
+        /// How long to wait for pending writes to reach the receivers before a change ends anyway.
         package var arrivalPatience: Duration = .seconds(30)
-        /// For a change of the metadata.
+        /// The timeout of a metadata change.
         package var changeTimeout: Duration = .seconds(10)
-        /// For the nodes that are up to take part, before a command gives up.
+        /// How long a command waits for the live nodes to take part.
         package var beginTimeout: Duration = .seconds(60)
-        /// After the last change, before what is not owned may be removed: longer than any read takes.
+        /// The delay between the last change and the removal of unowned data. It is longer than any read takes.
         package var cleanupDelay: Duration = .seconds(30)
 
         package init() {}
     }
 
-    /// What this node is about with a change, for operators.
+    /// The progress of a change that this node drives, for operators.
     package struct Progress: Sendable, Hashable {
-        /// The part of what moves that has been handed over, from 0 to 1.
+        /// The fraction of the moving ranges that has been handed over, from 0 to 1.
         package var share: Double
-        /// What it waits for, in words; empty when it waits for nothing.
+        /// What the change is waiting for, or empty.
         package var words: String
-        /// Those who still fetch.
+        /// The nodes that are still fetching.
         package var fetching: [NodeID]
     }
 
@@ -103,10 +102,10 @@ package actor RingOperations {
     private(set) var isStopped = false
     private var drives: [UUID: any BackgroundWork] = [:]
     var progress: [UUID: Progress] = [:]
-    /// The step of each change up to which all nodes have been waited for.
+    /// For each change, the epoch of the last step whose barrier has been passed.
     var passed: [UUID: UInt64] = [:]
     var handedOverAt: [UUID: UInt64] = [:]
-    /// Since when the end of each change waits for writes to arrive.
+    /// When each change started waiting for pending writes.
     var arrivalsSince: [UUID: UInt64] = [:]
     /// The regained ranges that were repaired for each change that is about to end.
     var regainsRepaired: [UUID: Set<RegainedRanges>] = [:]
@@ -114,12 +113,12 @@ package actor RingOperations {
     var bypassed: [UUID: Set<NodeID>] = [:]
     /// The changes that this process began and has driven ever since. Only for these is `bypassed` complete.
     var drivenThroughout: Set<UUID> = []
-    /// The changes that this node wants to begin, while they wait for their turn.
+    /// The changes that this node is waiting to begin.
     var waitingToBegin: [UUID: RingChange] = [:]
-    /// The changes of nodes that were asked for here and have not begun, and those of them that are no longer wanted.
+    /// The node changes that were requested here and have not begun, and those of them that were withdrawn.
     var requested: [UUID: RingChange] = [:]
     var withdrawn: Set<UUID> = []
-    /// The changes that were seen being taken back, which can be over sooner than anybody looks.
+    /// The changes that were seen aborting. An abort can finish before any waiter checks.
     var aborted: Set<UUID> = []
     /// The plans of the running rebuilds whose sources have kept their ranges so far, by pull.
     var intactRebuilds: [UUID: RebuildPlan] = [:]
@@ -127,7 +126,7 @@ package actor RingOperations {
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
-    /// The changes in the metadata that was followed last.
+    /// The changes in the metadata that `follow` last received.
     private var followedChanges: Set<UUID> = []
     private var hasFollowed: Bool = false
     private var sealing: (any BackgroundWork)?
@@ -167,7 +166,7 @@ package actor RingOperations {
             })
     }
 
-    /// Has this node do its part for others. Called once, before messages come.
+    /// Registers the handlers for ring changes. Called once, before messages arrive.
     package nonisolated func register() {
         barrier.register()
         arrivals.register()
@@ -192,13 +191,13 @@ package actor RingOperations {
                         .hears, node.uuid.bytes, to: driver, timeout: NodeWitness.answerTimeout)
                 }
             } catch MessageFailure.refused(_, TransportFailure.noHandler, _) {
-                // The driver runs a release without this question.
+                // The driver's release does not support this verb.
             } catch { throw Refusal(code: RingMessages.refusesUnsettled, reason: "\(error)") }
             return RingMessages.encode(reception)
         }
     }
 
-    /// Names what is done once this node is no member any more: when it has left, or others have taken it out.
+    /// Sets the callback for when this node is no longer a member, because it has left or was removed.
     package nonisolated func whenGone(_ body: @escaping @Sendable () async -> Void) {
         whenGoneBody.set(body)
     }
@@ -215,16 +214,16 @@ package actor RingOperations {
 
     // MARK: Following the metadata
 
-    /// Prepares for a value before this node acts by it: what the node comes to own must not be cleaned up.
+    /// Called before this node applies new metadata, so that the ranges that it gains are not cleaned up.
     package func prepare(for metadata: ClusterMetadata) async {
         await cleaner.prepare(for: metadata)
     }
 
-    /// This node places data by a value now.
+    /// Called once this node routes by `metadata`.
     package func follow(_ metadata: ClusterMetadata) async {
         guard !isStopped else { return }
         confidence.update(metadata)
-        // This process cannot know who has been up since these were altered.
+        // This process cannot know which nodes have been up since the keyspaces were altered.
         if !hasFollowed { witness.assumeLiveSources(in: metadata) }
         hasFollowed = true
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
@@ -251,7 +250,7 @@ package actor RingOperations {
         await cleaner.cleanUpLater()
     }
 
-    /// Refuses older placements once the requests in flight have ended. No barrier follows the end of a change, and a
+    /// Rejects older placements once the requests in flight have ended. No barrier follows the end of a change, and a
     /// coordinator that has missed it would still read, and repair from, former replicas that get no deletions.
     private func sealLater(_ epoch: UInt64) {
         // The barrier of each change seals the end of the one before.
@@ -277,30 +276,30 @@ package actor RingOperations {
     private func ended(_ id: UUID) async {
         drives[id] = nil
         drivenThroughout.remove(id)
-        // It may have become this node's again in the last moment.
+        // This node may have just become the driver again.
         if let change = parts.log.current?.change(id), change.driver == local { drive(id) }
     }
 
-    /// What this node owns of each keyspace.
+    /// Returns the ranges that this node owns, by keyspace.
     package nonisolated func owned(in metadata: ClusterMetadata) -> [String: RangeSet] {
         metadata.ranges(ownedBy: parts.local)
     }
 
-    /// Asks who is there, before this node is a member that hears of it.
+    /// Pings the members to find the live ones, because a non-member receives no gossip.
     func findReachable(_ members: [Member]) async {
         let others: [NodeID] = members.filter { $0.state != .left && $0.id != local }.map(\.id)
         reachable.set(await witness.answering(among: others))
     }
 }
 
-/// Nodes that have answered lately, while gossip does not know of them yet.
+/// The nodes that responded recently, for use until gossip knows about them.
 private final class ReachableNodes: Sendable {
     private struct State {
         var nodes: Set<NodeID> = []
         var endNanoseconds: UInt64 = 0
     }
 
-    /// By then gossip knows better, or they have been asked again.
+    /// By then gossip has taken over, or the nodes have been pinged again.
     private static let lifeNanoseconds: UInt64 = 10_000_000_000
 
     private let state = Mutex(State())

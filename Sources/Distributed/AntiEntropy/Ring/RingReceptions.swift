@@ -2,25 +2,25 @@ package import Cluster
 package import Environment
 package import Primitives
 
-/// What this node fetches for the changes of the ring that make it own something.
+/// Fetches the ranges that this node gains in ring changes.
 ///
-/// Whoever drives a change asks again and again: the first question begins the work, each tells how far it is, and one
-/// that comes after a failure begins it anew with what is missing.
+/// The driver of a change polls it. The first request starts the work, every response reports the progress, and a
+/// request after a failure restarts the work for the missing ranges.
 package actor RingReceptions {
     private struct Reception {
-        /// What is held of the keyspaces that are replicated alike. Their names would not do: a keyspace may be dropped
-        /// and made again with another replication meanwhile.
+        /// The fetched ranges, by replication strategy. Keyspace names would not work as keys, because a keyspace may
+        /// be dropped and recreated with another replication in the meantime.
         var held: [ReplicationStrategy: RangeSet] = [:]
         var work: (any BackgroundWork)?
         var words = ""
         var retryAtNanoseconds: UInt64 = 0
-        /// Since when sources are missing.
+        /// When the wait for missing sources started.
         var waitingSinceNanoseconds: UInt64?
-        /// What has been deleted of an earlier ownership, by keyspace.
+        /// The ranges whose stale data from an earlier ownership has been deleted, by keyspace.
         var discarded: [String: RangeSet] = [:]
         /// The members that were down, in this node's view, at some time while it chose sources.
         var bypassed: Set<NodeID> = []
-        /// Those of them that the driver has been told of.
+        /// Those of them that have been reported to the driver.
         var reported: Set<NodeID> = []
     }
 
@@ -38,7 +38,7 @@ package actor RingReceptions {
     private static let localPatienceNanoseconds: UInt64 = 30_000_000_000
 
     /// - Parameters:
-    ///   - discard: deletes what this node holds of ranges, by keyspace.
+    ///   - discard: deletes this node's data in the given ranges, by keyspace.
     ///   - recordCleared: removes this node from `RingChange.uncleared` in the metadata.
     package init(
         host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
@@ -53,7 +53,7 @@ package actor RingReceptions {
         self.isAlive = isAlive
     }
 
-    /// Goes on with this node's part of a change, and says how far it is.
+    /// Starts or continues this node's part of a change, and returns its progress.
     package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeReception? {
         guard let change = metadata.change(id), !change.isAborting else { return nil }
         // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
@@ -85,7 +85,7 @@ package actor RingReceptions {
             missing = missing.union(ranges.subtracting(reception.held[group.strategy] ?? RangeSet()))
         }
         #if PLANTS
-        // What is to be fetched counts as there.
+        // Injected bug: report the ranges as fetched without fetching them.
         if Plant.isOn(.handOverEarly) { return RangeReception(state: .done, held: needed, words: "") }
         if Plant.isOn(.alterWithoutStreaming), change.kind == .replication {
             return RangeReception(state: .done, held: needed, words: "")
@@ -94,7 +94,7 @@ package actor RingReceptions {
         if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
         if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
             reception.words = ""
-            // Before formats 5 nobody is asked to clear ranges before a change begins.
+            // Before format 5, nodes are not asked to clear ranges before a change begins.
             let isUncleared: Bool = metadata.formats < .replicationChanges && change.memberState != .joining
             reception.work = begin(
                 RangePull(id: id, title: change.title(at: local), parts: plan.parts),
@@ -115,7 +115,8 @@ package actor RingReceptions {
 
     /// Deletes the stale rows of all ranges that this node gains, whether or not they have a source.
     ///
-    /// The node holds nothing until the metadata records that. So it never deletes after a restart what may be handed over.
+    /// The node reports nothing as fetched until the metadata records this, so a restart never deletes handed-over
+    /// data.
     private func clear(for plan: ChangePlan) -> RangeReception {
         let id: UUID = plan.change.id
         var reception: Reception = receptions[id] ?? Reception()
@@ -139,8 +140,8 @@ package actor RingReceptions {
         } catch { ended(id, "\(error)") }
     }
 
-    /// Reports each node that this one may have passed over as a source, once. The driver must know them before it hands
-    /// ranges over, because they may have rows that nobody has fetched.
+    /// Reports, once each, the nodes that this one may have skipped as sources. The driver must know them before it
+    /// hands ranges over, because they may have rows that no receiver has fetched.
     func reportBypassed(in id: UUID, _ report: @Sendable (NodeID) async throws -> Void) async rethrows {
         guard let reception = receptions[id] else { return }
         for node in reception.bypassed.subtracting(reception.reported).sorted() {
@@ -149,12 +150,12 @@ package actor RingReceptions {
         }
     }
 
-    /// The incomplete ranges of which this node stays a replica while others go, by keyspace.
+    /// Returns the incomplete ranges that must be healed before the handover, by keyspace.
     ///
-    /// The node counts as a source of its own there, and those that go may be the only ones that it can heal from. They are
-    /// replicas until the range is handed over, so healing can finish meanwhile. The same goes for ranges that it gave
-    /// away without streaming and now regains: as an owner it would heal them from a replica that never had their rows.
-    /// And for ranges of which it becomes the only replica: after the handover it has nobody to heal from.
+    /// In ranges where this node stays a replica while others leave, it counts as its own source, and the leaving
+    /// replicas may be the only ones that it can heal from. They remain replicas until the handover. In ranges that it
+    /// gave away unstreamed and now regains, it would later heal from a replica that never had the rows. In ranges
+    /// where it becomes the sole replica, it would have no peer to heal from.
     private func unhealedRanges(_ plan: ChangePlan, needed: [RangeSet], _ retained: RetainedRanges) -> [String:
         RangeSet]
     {
@@ -235,7 +236,7 @@ package actor RingReceptions {
         receptions[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ RingReceptions.retryNanoseconds
     }
 
-    /// Forgets, and stops, what is for no change any more.
+    /// Cancels and discards the state of changes that have ended or are aborting.
     package func keepOnly(_ changes: [RingChange]) {
         for (id, reception) in receptions where !changes.contains(where: { $0.id == id && !$0.isAborting }) {
             reception.work?.cancel()
@@ -252,7 +253,7 @@ package actor RingReceptions {
 }
 
 extension RingChange {
-    /// What operators read about streams to a node.
+    /// Returns the name that operators see for the streams to a node.
     func title(at receiver: NodeID) -> String {
         switch kind {
         case .join, .replace: "Bootstrap"

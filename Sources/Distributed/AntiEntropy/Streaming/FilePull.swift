@@ -5,15 +5,15 @@ import Environment
 import Primitives
 import Storage
 
-/// Fetches one whole file, a few pieces ahead.
+/// Fetches one entire SSTable, with several requests in flight.
 struct FilePull: Sendable {
     let peer: StreamPeer
     let session: UUID
     let offer: OfferedFile
-    /// Where requests are made.
+    /// The loop that sends the requests.
     let loop: any Loop
 
-    /// - Throws: `StreamTrouble`, or what storage throws; nothing of the file is left then.
+    /// - Throws: `StreamTrouble` or a storage error. The partial file is then removed.
     func run(into ingest: TableIngest) async throws {
         let file: FileIngest = try await ingest.beginFile(offer)
         var waiting: [LoopWork<[UInt8], any Error>] = []
@@ -42,7 +42,7 @@ struct FilePull: Sendable {
         }
     }
 
-    /// Asks for a piece, in several requests when the source gives less at once.
+    /// Fetches a piece, with several requests if the source returns less than requested.
     private func piece(at offset: Int, _ count: Int) -> LoopWork<[UInt8], any Error> {
         LoopWork("fetch a piece of a file", on: loop, of: peer.host) { [self] in
             var bytes: [UInt8] = []

@@ -5,14 +5,14 @@ import Environment
 import Primitives
 import Storage
 
-/// Fetches the rows of one table that go to one shard of this node, chunk after chunk, a few requests ahead.
+/// Fetches the rows of one table for one shard of this node, in chunks, with several requests in flight.
 ///
-/// Used by one task at a time; `Sendable` is unchecked for that reason. What it knows outlives the sessions at the source.
+/// `Sendable` is unchecked because one task uses it at a time. Its position outlives the sessions at the source.
 final class LanePull: @unchecked Sendable {
     let shard: Int
     private let peer: StreamPeer
     private let ranges: TokenRanges
-    /// How far the rows have come; everything before it is here.
+    /// All rows before this position have been received.
     private(set) var position: StreamPosition?
     private(set) var isDone = false
 
@@ -22,7 +22,7 @@ final class LanePull: @unchecked Sendable {
         self.peer = peer
     }
 
-    /// The tokens of which something may still be missing.
+    /// The ranges in which rows may still be missing.
     var remaining: TokenRanges {
         if isDone { return .none }
         return position.map { $0.remaining(of: ranges) } ?? ranges
@@ -34,9 +34,9 @@ final class LanePull: @unchecked Sendable {
         isDone = false
     }
 
-    /// Fetches all that is missing in one session.
+    /// Fetches all remaining rows in one session.
     ///
-    /// - Throws: `StreamTrouble`, or what storage throws; `position` then says how far it came.
+    /// - Throws: `StreamTrouble` or a storage error. `position` then shows the progress.
     func run(
         _ session: UUID, into ingest: TableIngest, expectedPartitionCount: Int
     ) async throws {
@@ -60,7 +60,7 @@ final class LanePull: @unchecked Sendable {
         var next: UInt32 = 0
         var confirmed: UInt32 = 0
         while true {
-            // The first request makes the lane: none may come before it.
+            // The first request creates the lane at the source, so no other request may overtake it.
             let windowCount: Int = confirmed == 0 ? 1 : peer.settings.windowCount
             while waiting.count < windowCount {
                 let request = StreamMessages.Rows(
@@ -86,12 +86,12 @@ final class LanePull: @unchecked Sendable {
         }
     }
 
-    /// Requests that nobody needs any more.
+    /// Waits for the requests that are no longer needed, and discards their results.
     private static func end(_ waiting: [LoopWork<[UInt8], any Error>]) async {
         for work in waiting { _ = try? await work.value() }
     }
 
-    /// Asks for one chunk, in several pieces when it is very large.
+    /// Fetches one chunk, in several pieces if it is very large.
     private func fetch(_ request: StreamMessages.Rows) -> LoopWork<[UInt8], any Error> {
         let peer: StreamPeer = peer
         return LoopWork("fetch rows", on: peer.host.loops[shard % peer.host.loops.count], of: peer.host) {

@@ -3,16 +3,16 @@ import Primitives
 import Storage
 import Synchronization
 
-/// Ranges of a table from one node, which are live here.
+/// Ranges of a table that were fetched from one source and are live on this node.
 struct FetchedUnit: Sendable {
     let table: UUID
     let source: NodeID
     let ranges: TokenRanges
-    /// What the source knew before.
+    /// The source's state before the stream.
     var past = StreamedPast()
 }
 
-/// One pull as others see it: how far it is with each node, and whether it is to end.
+/// The shared state of one pull: its progress with each source, and its cancellation flag.
 final class PullControl: Sendable {
     let id: UUID
     let title: String
@@ -36,7 +36,7 @@ final class PullControl: Sendable {
         cancelled.store(true, ordering: .relaxed)
     }
 
-    /// Changes what is known about the stream with a node.
+    /// Updates the progress of the stream from a node.
     func note(_ node: NodeID, _ change: (inout StreamProgress) -> Void) {
         peers.withLock { peers in
             var first = StreamProgress(id: id, title: title, peer: node, isIncoming: true)
@@ -49,7 +49,7 @@ final class PullControl: Sendable {
         fetched.withLock { $0.append(unit) }
     }
 
-    /// What is live of it, with all of its ranges at least; nil when they are not.
+    /// Returns an already fetched unit that covers all ranges of `unit`, or nil if there is none.
     func fetched(_ unit: FetchedUnit) -> FetchedUnit? {
         fetched.withLock { units in
             units.first { known in
@@ -59,12 +59,12 @@ final class PullControl: Sendable {
         }
     }
 
-    /// By node, ascending.
+    /// Sorted by peer.
     var progress: [StreamProgress] {
         peers.withLock { $0.values.sorted { $0.peer < $1.peer } }
     }
 
-    /// A pull that has succeeded is done: whoever asks for the same again wants it anew.
+    /// Forgets the fetched units after a successful pull, so that repeating it fetches everything again.
     func forgetFetched() {
         fetched.withLock { $0 = [] }
     }

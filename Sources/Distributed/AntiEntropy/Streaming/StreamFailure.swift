@@ -1,17 +1,17 @@
 package import Primitives
 package import Storage
 
-/// Why ranges could not be fetched. The peer's name is its address where that is known.
+/// Why ranges could not be fetched. `peer` is the node's address, if known.
 package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The node did not answer for as long as it was asked.
+    /// The peer did not respond before the retries timed out.
     case unreachable(peer: String, table: String, reason: String)
-    /// The node says that it cannot.
+    /// The peer rejected the request.
     case refused(peer: String, table: String, reason: String)
-    /// What came is not what was asked for, or does not hold together.
+    /// The received data is corrupt or is not what was requested.
     case damaged(peer: String, table: String, reason: String)
-    /// This node cannot keep what comes.
+    /// This node cannot store the data.
     case storage(StorageError)
-    /// A pull with this id runs already.
+    /// A pull with this ID is already running.
     case isRunning(UUID)
     case cancelled
 
@@ -27,13 +27,13 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
     }
 }
 
-/// Codes of refusals.
+/// The codes with which a source rejects stream requests.
 enum StreamRefusal {
     static let malformed: UInt16 = 1
     /// The source has not applied the epoch of the request yet.
     static let behind: UInt16 = 2
     static let unknownTable: UInt16 = 3
-    /// The session, or what was asked of it, is not there any more.
+    /// The session, or the requested part of it, no longer exists.
     static let gone: UInt16 = 4
     static let busy: UInt16 = 5
     /// The source's storage failed.

@@ -3,14 +3,14 @@ import DataModel
 package import Primitives
 package import Storage
 
-/// The bodies of the messages of streams (docs/formats/internode.md, Streams).
+/// The bodies of the streaming messages (docs/formats/internode.md, Streams).
 package enum StreamMessages {
-    /// Ranges of one message; more than any ring has.
+    /// The maximum number of ranges per message. It is more than any ring has.
     static let rangeCountLimit = 1 << 17
-    /// Files of one answer.
+    /// The maximum number of SSTables per response.
     static let fileCountLimit = 1 << 20
 
-    /// Asks for a session.
+    /// Opens a session.
     ///
     ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges · [1 u8]
     package struct Open: Sendable, Hashable {
@@ -20,8 +20,8 @@ package enum StreamMessages {
         package var pull: UUID
         package var title: String
         package var ranges: TokenRanges
-        /// Whether a source that is incomplete in the ranges sends what it has. Only set for a source that has refused
-        /// with `StreamRefusal.incomplete`, because older releases cannot read the flag.
+        /// Whether a source that is incomplete in the ranges sends what it has. Only set for a source that has
+        /// responded with `StreamRefusal.incomplete`, because older releases cannot read the flag.
         package var acceptsIncomplete = false
     }
 
@@ -29,19 +29,19 @@ package enum StreamMessages {
     ///               · [lacking ranges]
     ///     file   := number u32 · bytes u64 · rows u64 · first token i64 · last token i64 · fingerprint 16
     package struct Opened: Sendable, Hashable {
-        /// Of what is read and sent row by row, about.
+        /// The estimated size of the data that is sent row by row instead of as entire SSTables.
         package var restByteCount: Int
         package var restPartitionCount: Int
         package var files: [OfferedFile]
-        /// The last truncation of the table that the source had finished before it looked what it has.
+        /// The source's last completed truncation of the table before it captured its SSTables.
         package var truncation: Int64 = 0
-        /// Its watermarks of repair, as of then.
+        /// The source's repair watermarks at that time.
         package var watermarks = TokenSeconds()
-        /// The tokens in which the source is incomplete; only in answer to `acceptsIncomplete`.
+        /// The tokens in which the source is incomplete. Only sent in response to `acceptsIncomplete`.
         package var lacking: TokenRanges = .none
     }
 
-    /// Asks for bytes of a file; at its end for its CRC-32C, which is then the answer.
+    /// Requests bytes of an SSTable. At the end offset, the response is the file's CRC-32C.
     ///
     ///     file piece := session 16 · number u32 · offset u64 · length u32
     package struct FilePiece: Sendable, Hashable {
@@ -51,16 +51,16 @@ package enum StreamMessages {
         package var byteCount: UInt32
     }
 
-    /// Asks for a chunk of rows. The first request of a lane says which, and names its ranges.
+    /// Requests a chunk of rows. The first request of a lane creates it and gives its ranges.
     ///
     ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · position)?
     package struct Rows: Sendable, Hashable {
         package var session: UUID
         package var lane: UInt32
         package var sequence: UInt32
-        /// All chunks before this one have come.
+        /// All chunks before this one have been received.
         package var confirmed: UInt32
-        /// Of a chunk that is too large for one answer: where to go on.
+        /// The offset at which to continue a chunk that is too large for one response.
         package var offset: UInt32
         /// With sequence 0 only.
         package var start: LaneStart?
@@ -71,9 +71,9 @@ package enum StreamMessages {
         package var position: StreamPosition?
     }
 
-    /// The largest piece of a chunk of rows in one answer.
+    /// The maximum size of a chunk's piece in one response.
     static let answerByteCountLimit = 8 << 20
-    /// No chunk is larger: a row and the head of its partition.
+    /// The maximum chunk size, which fits one row and the head of its partition.
     static let chunkByteCountLimit = 1 << 30
 }
 

@@ -2,9 +2,9 @@ import Cluster
 import Environment
 import Primitives
 
-/// Why a request of a stream has no answer that can be used.
+/// Why a stream request got no usable response.
 enum StreamTrouble: Error {
-    /// The session, or what was asked of it, is not there any more: another session goes on.
+    /// The session, or the requested part of it, no longer exists. A new session continues the stream.
     case gone
     /// The source has no such table.
     case unknownTable
@@ -13,10 +13,10 @@ enum StreamTrouble: Error {
     case failure(StreamFailure)
 }
 
-/// The node that gives, as one that fetches sees it: asks, and asks again what was lost.
+/// The receiver's handle to a source. It sends requests and retries them after transient failures.
 struct StreamPeer: Sendable {
     let node: NodeID
-    /// For people.
+    /// The display name of the source.
     let name: String
     let table: String
     let messenger: any Messenger
@@ -24,7 +24,7 @@ struct StreamPeer: Sendable {
     let settings: StreamSettings
     let control: PullControl
 
-    /// - Parameter isOptional: whether older releases lack the verb. Their answer counts as empty.
+    /// - Parameter isOptional: whether older releases lack the verb. Their response counts as empty.
     /// - Throws: `StreamTrouble`.
     func ask(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
         var pause: Duration = settings.pause
@@ -41,11 +41,11 @@ struct StreamPeer: Sendable {
             case .refused(_, StreamRefusal.unknownTable, _): throw StreamTrouble.unknownTable
             case .refused(_, StreamRefusal.incomplete, let reason): throw StreamTrouble.incomplete(reason: reason)
             case .refused(_, StreamRefusal.busy, _):
-                // It is there, and will have room.
+                // The source is alive and will have capacity later, so restart the timeout.
                 start = host.time.monotonicNanoseconds
             case .refused(_, StreamRefusal.behind, _), .unreachable, .timedOut, .overloaded: break
             case .refused(_, let code, let reason):
-                // What the transport says itself may be over soon; what the source says will stay so.
+                // Transport failures may be transient, but the source's own rejections are permanent.
                 if code < 0xFF00 { throw fail { .refused(peer: $0, table: $1, reason: reason) } }
             case .malformed(_, let reason): throw fail { .damaged(peer: $0, table: $1, reason: reason) }
             case .closed: throw fail { .unreachable(peer: $0, table: $1, reason: "this node is stopping") }

@@ -1,25 +1,25 @@
 package import Cluster
 package import Primitives
 
-/// How far a stream with one node is: a line of `nodetool netstats`.
+/// The progress of a stream with one peer: a line of `nodetool netstats`.
 package struct StreamProgress: Sendable, Hashable {
-    /// Of the pull.
+    /// The ID of the pull.
     package var id: UUID
     package var title: String
     package var peer: NodeID
     package var isIncoming: Bool
-    /// The table that is streamed now, `keyspace.name`; nil between tables.
+    /// The table that is being streamed, as `keyspace.name`. Nil between tables.
     package var table: String?
     package var fileCount = 0
     package var fileTotal = 0
     package var byteCount = 0
-    /// Of the tables that were begun, about.
+    /// The estimated size of the tables that have been started.
     package var byteTotal = 0
     package var rowCount = 0
-    /// Tables that are done, and all.
+    /// The number of completed tables, and the total.
     package var tableCount = 0
     package var tableTotal = 0
-    /// When it began and when it ended, in microseconds since 1970; 0 where that is not noted.
+    /// The start and end times in microseconds since 1970, or 0 if not recorded.
     package var startedMicroseconds: Int64 = 0
     package var endedMicroseconds: Int64 = 0
     package var isDone = false

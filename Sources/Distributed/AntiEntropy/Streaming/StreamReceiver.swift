@@ -6,21 +6,22 @@ package import Primitives
 package import Storage
 import Synchronization
 
-/// Is told that rows of a source which has lost data itself are about to become live.
+/// Called before rows from a source that has itself lost data become live.
 package typealias IncompleteSourceHook = @Sendable () async throws -> Void
 
-/// Fetches ranges of tables from other nodes and keeps them.
+/// Streams ranges of tables from other nodes into local storage.
 ///
-///     Pull ─▶ parts, a few at once ─▶ tables ─▶ sources ─▶ TablePull
+///     Pull ─▶ parts, a few concurrently ─▶ tables ─▶ sources ─▶ TablePull
 ///
-/// What has been fetched of a table from a node becomes live in one step and stays, whatever becomes of the rest.
-/// While a table is being fetched this node purges none of its tombstones: older rows that they cover may still arrive.
+/// The data of one table from one source becomes live atomically, and stays even if the rest of the pull fails. While a
+/// table is being fetched, this node purges none of its tombstones, because older rows that they shadow may still
+/// arrive.
 package final class StreamReceiver: Sendable {
-    /// Ranges of some tables, all from the same nodes.
+    /// Ranges of several tables that have the same sources.
     package struct Part: Sendable, Hashable {
         package var tables: [UUID]
         package var ranges: [RingRange]
-        /// It is fetched from all of them, and merged.
+        /// The ranges are fetched from all of these nodes and merged.
         package var sources: [NodeID]
 
         package init(tables: [UUID], ranges: [RingRange], sources: [NodeID]) {
@@ -31,12 +32,12 @@ package final class StreamReceiver: Sendable {
     }
 
     package struct Pull: Sendable {
-        /// Names the work: of pulls with one id one runs at a time.
+        /// Identifies the pull. Only one pull with a given ID runs at a time.
         package var id: UUID
-        /// For people.
+        /// The name shown to operators.
         package var title: String
         package var parts: [Part]
-        /// With each part the rows of `system.paxos` in its ranges.
+        /// Whether each part includes the rows of `system.paxos` in its ranges.
         package var includesPaxos: Bool
 
         package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool) {
@@ -61,10 +62,10 @@ package final class StreamReceiver: Sendable {
 
     private struct State {
         var running: [PullControl] = []
-        /// The last that ended, oldest first.
+        /// The most recently finished pulls, oldest first.
         var ended: [PullControl] = []
 
-        /// What an earlier attempt at the same pull has made live: it need not come again.
+        /// Returns what an earlier attempt at the same pull has made live, which need not be fetched again.
         func fetched(_ unit: FetchedUnit, for id: UUID) -> FetchedUnit? {
             for control in ended where control.id == id {
                 if let known = control.fetched(unit) { return known }
@@ -76,11 +77,11 @@ package final class StreamReceiver: Sendable {
     private static let endedCountLimit = 8
 
     /// - Parameters:
-    ///   - paxosTable: the id of `system.paxos`, the same on all nodes.
-    ///   - knownEpoch: the epoch that a source must have applied before it gives anything.
-    ///   - name: of a node, for errors: its address.
-    ///   - truncations, watermarks: where what sources know is noted once their data are here.
-    ///   - afterFetch: has to succeed before a table counts as fetched from a source.
+    ///   - paxosTable: the ID of `system.paxos`, which is the same on all nodes.
+    ///   - knownEpoch: the epoch that a source must have applied before it streams anything.
+    ///   - name: returns a node's address for error messages.
+    ///   - truncations, watermarks: receive the sources' truncations and watermarks once their data is live.
+    ///   - afterFetch: must succeed before a table counts as fetched from a source.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         paxosTable: UUID?, knownEpoch: @escaping @Sendable () -> UInt64,
@@ -100,13 +101,13 @@ package final class StreamReceiver: Sendable {
         self.name = name
     }
 
-    /// Fetches all parts, but for what an earlier attempt with the same id has fetched already. Cancelling the task that
-    /// called, or `cancel`, ends it soon.
+    /// Fetches all parts, except what an earlier attempt with the same ID has already fetched. Canceling the calling
+    /// task, or calling `cancel`, stops it promptly.
     ///
-    /// - Parameter held: told of ranges of a part that are durable here from all of its sources and for all of its
-    ///   tables, before this returns.
-    /// - Throws: `StreamFailure`, of the first part that could not be fetched, once the others have ended;
-    ///   `CancellationError` when the task was cancelled.
+    /// - Parameter held: called, before this returns, with the ranges of a part that are durable on this node from all
+    ///   its sources and for all its tables.
+    /// - Throws: the `StreamFailure` of the first part that failed, after the other parts have finished, or
+    ///   `CancellationError` if the task was canceled.
     package func pull(
         _ pull: Pull, held: @escaping @Sendable (_ part: Int, _ ranges: [RingRange]) async -> Void
     ) async throws {
@@ -123,11 +124,11 @@ package final class StreamReceiver: Sendable {
         }
     }
 
-    /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks of the
-    /// source are returned, not inherited.
+    /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
+    /// of the source are returned, not inherited.
     ///
-    /// - Parameter willTakeIncomplete: nil to take no rows from an incomplete source, and only learn what it lacks.
-    /// - Throws: as `pull` does. A source of an older release refuses when it is incomplete.
+    /// - Parameter willTakeIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
+    /// - Throws: as `pull` does. An incomplete source of an older release rejects the request.
     package func salvage(
         _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String,
         willTakeIncomplete: IncompleteSourceHook? = {}
@@ -181,7 +182,7 @@ package final class StreamReceiver: Sendable {
         throw failure
     }
 
-    /// Ends a pull; false when there is none with this id.
+    /// Cancels a pull. Returns false if there is none with this ID.
     @discardableResult
     package func cancel(_ id: UUID) -> Bool {
         let control: PullControl? = state.withLock { state in state.running.first { $0.id == id } }
@@ -198,14 +199,14 @@ package final class StreamReceiver: Sendable {
         }
     }
 
-    /// Returns once no cancelled pull can make rows live any more.
+    /// Waits until no canceled pull can make rows live any more.
     package func waitForCancelledPulls() async throws {
         while state.withLock({ $0.running.contains(where: \.isCancelled) }) {
             try await host.time.sleep(for: settings.pause)
         }
     }
 
-    /// Of the pulls that run, and of the last that ended.
+    /// Returns the progress of the running and the most recently finished pulls.
     package func progress() -> [StreamProgress] {
         let controls: [PullControl] = state.withLock { $0.ended + $0.running }
         return controls.flatMap(\.progress)
@@ -290,8 +291,8 @@ package final class StreamReceiver: Sendable {
 
     /// Records a truncation that a source had finished and that this node may have missed, because it joined later.
     ///
-    /// If the truncation is still in progress, this node answers its coordinator with the stamp, and the coordinator repeats it
-    /// with a newer one.
+    /// If the truncation is still in progress, this node responds to its coordinator with the stamp, and the
+    /// coordinator repeats it with a newer one.
     private func adopt(_ stamp: Int64, of table: UUID) async throws {
         guard let truncations, stamp > truncations.begun(table) else { return }
         try await LoopWork("note a truncation", on: host.loops[0], of: host) {
@@ -309,7 +310,7 @@ package final class StreamReceiver: Sendable {
     }
 }
 
-/// Hands out the numbers of parts, each once.
+/// Hands out each part index once.
 private final class PartQueue: Sendable {
     private let count: Int
     private let taken = Atomic<Int>(0)

@@ -5,24 +5,24 @@ import Environment
 import Primitives
 import Storage
 
-/// What this node holds for one node that fetches ranges of one table from it.
+/// The source-side state of one peer's stream of one table.
 ///
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the object is confined to loop 0.
 final class StreamSession: @unchecked Sendable {
     let request: StreamMessages.Open
     let peer: NodeID
     let capture: StreamCapture
-    /// What the request for it was answered with.
+    /// The response to the open request, kept for retries.
     let answer: [UInt8]
-    /// When it was last asked for something.
+    /// When the session last received a request.
     var usedAtNanoseconds: UInt64
     private var lanes: [UInt32: StreamLane] = [:]
     private var checksums: [UInt32: FileChecksum] = [:]
     var progress: StreamProgress
-    /// The path of the SSTable that was last sent to its end, until the peer asks for more and so shows that it took it.
+    /// The path of the last SSTable that was sent completely, until the peer's next request shows that it accepted it.
     private(set) var unacceptedPath: String?
 
-    /// Lanes of one session: a shard of the other node has one.
+    /// The maximum number of lanes per session. The peer uses one per shard.
     private static let laneCountLimit = 4_096
 
     init(
@@ -52,7 +52,7 @@ final class StreamSession: @unchecked Sendable {
 
     // MARK: Files
 
-    /// Bytes of a file; behind its last byte its checksum.
+    /// Returns bytes of an SSTable, or its checksum if the offset is at the end.
     func piece(_ request: StreamMessages.FilePiece, byteCountLimit: Int) async throws -> [UInt8] {
         guard request.number < capture.files.count else {
             throw Refusal(code: StreamRefusal.malformed, reason: "no file with this number")
@@ -110,18 +110,18 @@ final class StreamSession: @unchecked Sendable {
     }
 }
 
-/// Rows of a session in one row of chunks. Chunks that may still be asked for again are kept.
+/// A sequence of row chunks within a session. Chunks are kept until the peer confirms them, so that it can retry.
 ///
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the object is confined to loop 0.
 final class StreamLane: @unchecked Sendable {
     let start: StreamMessages.LaneStart
     private let rows: CapturedRows
     private let gate = SerialGate()
-    /// Ascending.
+    /// Sorted by sequence number.
     private var kept: [(sequence: UInt32, bytes: [UInt8])] = []
     private var next: UInt32 = 0
 
-    /// Chunks between the last that is known to have come and the one that is asked for.
+    /// The maximum distance between the last confirmed chunk and a requested one.
     private static let windowCountLimit: UInt32 = 8
 
     init(_ start: StreamMessages.LaneStart, _ capture: StreamCapture) {
@@ -129,10 +129,9 @@ final class StreamLane: @unchecked Sendable {
         self.rows = capture.rows(in: start.ranges, from: start.position)
     }
 
-    /// How many rows were read.
     var rowCount: Int { rows.rowCount }
 
-    /// A chunk; empty behind the last one.
+    /// Returns a chunk, or nothing after the last one.
     func chunk(_ request: StreamMessages.Rows, byteCount: Int) async throws -> [UInt8] {
         await gate.enter()
         defer { gate.leave() }
@@ -154,14 +153,14 @@ final class StreamLane: @unchecked Sendable {
     }
 }
 
-/// The CRC-32C of a file, made of the pieces as they are read, whatever their order.
+/// The CRC-32C of a file, computed from its pieces as they are read, in any order.
 ///
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// `Sendable` is unchecked because the object is confined to loop 0.
 final class FileChecksum: @unchecked Sendable {
     private let table: SSTable
     private var sum: UInt32 = 0
     private var offset = 0
-    /// Pieces that came before those in front of them.
+    /// The pieces that were read out of order, by offset.
     private var early: [Int: [UInt8]] = [:]
     private let gate = SerialGate()
 
@@ -181,7 +180,7 @@ final class FileChecksum: @unchecked Sendable {
         }
     }
 
-    /// Reads what is missing.
+    /// Reads the rest of the file and returns the checksum.
     func finish() async throws -> UInt32 {
         await gate.enter()
         defer { gate.leave() }

@@ -4,19 +4,19 @@ import Environment
 package import Primitives
 import Storage
 
-/// Tables that are emptied while they are streamed. What a node has fetched before must not survive at that node: it may
-/// have emptied the table already when the rows came, or may not have been asked to because it was no member yet.
+/// Truncation of tables while they are streamed. Rows that were streamed before must not survive on the receiver. It
+/// may have truncated the table before they arrived, or missed the truncation because it was not a member yet.
 extension StreamSource {
-    /// Says how to tell that a node has left the ring: what it fetched no longer matters, and it may not answer. Called once, at
-    /// start.
+    /// Sets the check for whether a node has left the ring. Such a node's data no longer matters, and it may not
+    /// respond. Called once, at startup.
     package func ignoreFetchers(where hasLeft: @escaping @Sendable (NodeID) -> Bool) {
         self.hasLeft.set(hasLeft)
     }
 
-    /// To be called when a table was emptied here, before that is acknowledged: ends what is being streamed of it, and
-    /// empties it at those that fetched of it while the truncation may have been under way.
+    /// Ends the streams of a table, and truncates it on the nodes that fetched it while the truncation may have been in
+    /// progress. Must be called after the local truncation and before it is acknowledged.
     ///
-    /// - Throws: `MessageFailure` of a node that could not be told.
+    /// - Throws: `MessageFailure` if a node could not be notified.
     package func truncated(_ table: UUID) async throws {
         let peers: [NodeID] = await host.loops[0].value { [self] in
             truncationCounts[table, default: 0] += 1
@@ -41,7 +41,7 @@ extension StreamSource {
         if let failure { throw failure }
     }
 
-    /// A node that has given rows of a table to this one has emptied it.
+    /// Handles the notice that a source has truncated a table that it streamed to this node.
     func truncatedThere(_ message: IncomingMessage) async throws -> [UInt8] {
         let body: [UInt8] = message.body
         guard body.count == 16, let table = UUID(body.span.bytes) else {
@@ -53,7 +53,7 @@ extension StreamSource {
         return []
     }
 
-    /// Forgets those that fetched so long ago that no truncation of that time can still be under way.
+    /// Forgets the receivers that fetched so long ago that no concurrent truncation can still be in progress.
     func forgetFetchers() {
         let now: UInt64 = host.time.monotonicNanoseconds
         let memory = UInt64(max(0, settings.truncationMemory / .nanoseconds(1)))

@@ -5,15 +5,14 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// Gives ranges of tables to nodes that ask for them.
+/// Serves ranges of tables to the nodes that stream from this one.
 ///
-///     streamOpen ─▶ flush, hold the files ─▶ streamFile, streamRows (again when an answer was lost) ─▶ streamClose
+///     streamOpen ─▶ flush, hold the SSTables ─▶ streamFile, streamRows (retried if a response is lost) ─▶ streamClose
 ///
-/// A session keeps its files readable and nothing else; one that nobody asks anything of ends when its lease does. What
-/// is sent is throttled. Confined to loop 0, where messages are carried out; methods may be called from anywhere and go
-/// there.
+/// A session only keeps its SSTables readable, and an idle one ends when its lease expires. Sending is throttled.
+/// Confined to loop 0, where messages are handled. Methods may be called from anywhere and hop to that loop.
 ///
-/// `Sendable` is unchecked because everything that changes does so on loop 0.
+/// `Sendable` is unchecked because all mutation happens on loop 0.
 package final class StreamSource: @unchecked Sendable {
     let engine: StorageEngine
     let host: Host
@@ -27,7 +26,7 @@ package final class StreamSource: @unchecked Sendable {
     private let verifyFailed: @Sendable (_ path: String, StorageError) -> Void
 
     private var sessions: [UUID: StreamSession] = [:]
-    /// Sessions whose files are being gathered.
+    /// The sessions whose SSTables are being captured.
     private var opening: Set<UUID> = []
     /// The paths of the SSTables that are being checked.
     private var verifying: Set<String> = []
@@ -35,20 +34,20 @@ package final class StreamSource: @unchecked Sendable {
     private var far: StreamThrottle
     private var isStopped = false
     private var isSweeping = false
-    /// How often each table was emptied since the start.
+    /// How often each table has been truncated since startup.
     var truncationCounts: [UUID: Int] = [:]
-    /// Who has fetched of which table, and when.
+    /// For each table, the nodes that have fetched it and when.
     var fetchers: [UUID: [NodeID: UInt64]] = [:]
     let hasLeft = Hook<@Sendable (NodeID) -> Bool>()
 
     private static let sweepPause: Duration = .seconds(30)
 
     /// - Parameters:
-    ///   - appliedEpoch: the epoch of the metadata that all of this node goes by.
-    ///   - isRemote: whether a node is in another data centre.
-    ///   - truncate: empties a table of this node, for another that has emptied it and had given it to this one.
-    ///   - truncations, watermarks: what whoever fetches here takes over.
-    ///   - verifyFailed: is told when an SSTable that a peer has not taken is corrupt or cannot be checked.
+    ///   - appliedEpoch: the metadata epoch that this node has fully applied.
+    ///   - isRemote: whether a node is in another datacenter.
+    ///   - truncate: truncates a local table on behalf of a source that has streamed it here and then truncated it.
+    ///   - truncations, watermarks: the state that receivers adopt along with the data.
+    ///   - verifyFailed: called when an SSTable that a peer has not accepted is corrupt or cannot be checked.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         appliedEpoch: @escaping @Sendable () -> UInt64, isRemote: @escaping @Sendable (NodeID) -> Bool = { _ in false },
@@ -70,7 +69,7 @@ package final class StreamSource: @unchecked Sendable {
         self.far = StreamThrottle(bytesPerSecond: settings.interDatacenterBytesPerSecond)
     }
 
-    /// Has this node answer. Called once, before messages come.
+    /// Registers the handlers of the streaming verbs. Called once, before messages arrive.
     package func register() {
         messenger.handle(.streamOpen) { [self] in try await answering($0, open) }
         messenger.handle(.streamFile) { [self] in try await answering($0, piece) }
@@ -80,7 +79,7 @@ package final class StreamSource: @unchecked Sendable {
         messenger.handle(.streamTruncated) { [self] in try await answering($0, truncatedThere) }
     }
 
-    /// Ends all sessions; further requests are refused.
+    /// Ends all sessions and rejects further requests.
     package func stop() async {
         await host.loops[0].value { [self] in
             isStopped = true
@@ -100,7 +99,7 @@ package final class StreamSource: @unchecked Sendable {
         await host.loops[0].value { [self] in (near.bytesPerSecond, far.bytesPerSecond) }
     }
 
-    /// What is being sent now.
+    /// Returns the progress of the outgoing streams.
     package func progress() async -> [StreamProgress] {
         await host.loops[0].value { [self] in
             sessions.values.map(\.progress).sorted {
@@ -109,7 +108,7 @@ package final class StreamSource: @unchecked Sendable {
         }
     }
 
-    /// Says to the other node what went wrong.
+    /// Runs a handler and converts its errors into rejections for the peer.
     private func answering(
         _ message: IncomingMessage, _ body: (IncomingMessage) async throws -> [UInt8]
     ) async throws -> [UInt8] {
@@ -141,7 +140,8 @@ package final class StreamSource: @unchecked Sendable {
         }
         defer { opening.remove(request.session) }
         let count: Int = truncationCounts[request.table] ?? 0
-        // Remembered before the files are held: a truncation that ends meanwhile has to know.
+        // Record the peer before capturing the SSTables, so that a truncation that finishes in the meantime notifies
+        // it.
         noteFetcher(message.sender, of: request.table)
         let past = StreamedPast(
             truncation: truncations?.finished(request.table) ?? 0,
@@ -196,8 +196,8 @@ package final class StreamSource: @unchecked Sendable {
         return []
     }
 
-    /// Checks an SSTable that a peer has not taken. Whole files are sent unchecked, so a corrupt one would otherwise be
-    /// offered again and again.
+    /// Verifies an SSTable that a peer has not accepted. Entire SSTables are sent unchecked, so a corrupt one would
+    /// otherwise be offered again and again.
     private func verify(_ path: String, of table: UUID) {
         guard verifying.insert(path).inserted else { return }
         host.background.run("verify a streamed SSTable", on: host.loops[0]) { [self] in
@@ -225,7 +225,7 @@ package final class StreamSource: @unchecked Sendable {
         return bytes
     }
 
-    ///     rows answer := byte count of the chunk u32 · bytes of it from the wanted offset on
+    ///     rows response := byte count of the chunk u32 · its bytes from the requested offset on
     private func rows(_ message: IncomingMessage) async throws -> [UInt8] {
         let request = try StreamMessages.Rows(message.body)
         let session: StreamSession = try session(request.session, of: message.sender)
@@ -236,7 +236,7 @@ package final class StreamSource: @unchecked Sendable {
         do {
             chunk = try await lane.chunk(request, byteCount: (isFar ? far : near).limit(settings.chunkByteCount))
         } catch let error as StorageError {
-            // Where its cursors are nobody knows.
+            // The position of the lane's cursors is now undefined.
             session.forget(request.lane)
             throw error
         }

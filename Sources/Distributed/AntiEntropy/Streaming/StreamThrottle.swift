@@ -1,27 +1,27 @@
-/// Keeps what is sent below a rate: a bucket that may be overdrawn for a moment.
+/// Limits the send rate with a token bucket that may be overdrawn briefly.
 ///
-/// Confined to one loop. Whoever sends pays first and waits for as long as `pay` says.
+/// Confined to one loop. A sender calls `pay` first, and then waits for the returned duration.
 package struct StreamThrottle: Sendable {
     /// 0 for no limit.
     package var bytesPerSecond: Int
-    /// When what was paid for so far will have been sent at the rate.
+    /// When the bytes reserved so far will have been sent at the rate.
     private var paidUntilNanoseconds: UInt64 = 0
 
-    /// What may be sent at once after a time without any.
+    /// The burst that is allowed after an idle period, as time at the full rate.
     private static let burstNanoseconds: UInt64 = 100_000_000
-    /// Nobody is made to wait longer: a request that would have to is refused and comes again.
+    /// The maximum wait. A request that would wait longer is rejected and retried.
     private static let longestWaitNanoseconds: UInt64 = 4_000_000_000
 
     package init(bytesPerSecond: Int) {
         self.bytesPerSecond = max(0, bytesPerSecond)
     }
 
-    /// How large one answer may be, so that its wait is short: a quarter of a second's worth.
+    /// Caps a response size at a quarter second of throughput, so that its wait is short.
     package func limit(_ byteCount: Int) -> Int {
         bytesPerSecond == 0 ? byteCount : min(byteCount, max(4 << 10, bytesPerSecond / 4))
     }
 
-    /// Pays for bytes. Nil, and nothing is paid, when the wait would be too long.
+    /// Reserves bytes and returns how long to wait. Returns nil, and reserves nothing, if the wait would be too long.
     package mutating func pay(_ byteCount: Int, now: UInt64) -> Duration? {
         guard bytesPerSecond > 0, byteCount > 0 else { return .zero }
         let earliest: UInt64 = now > StreamThrottle.burstNanoseconds ? now - StreamThrottle.burstNanoseconds : 0

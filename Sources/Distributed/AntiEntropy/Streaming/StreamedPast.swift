@@ -1,13 +1,13 @@
 package import Coordination
 package import Storage
 
-/// What a source knew of a table before it looked what it has: it is true of everything that is fetched from it.
+/// A source's state of a table just before it captured its SSTables. It applies to all data fetched from that source.
 struct StreamedPast: Sendable, Hashable {
-    /// The last truncation that it had finished: nothing of before is among it.
+    /// The last completed truncation. The data contains nothing from before it.
     var truncation: Int64 = 0
-    /// Up to when everything that was written anywhere is among it.
+    /// The data contains all writes from before these watermarks.
     var watermarks = TokenSeconds()
-    /// The tokens in which it was incomplete.
+    /// The ranges in which the source was incomplete.
     var lacking: TokenRanges = .none
 
     init(truncation: Int64 = 0, watermarks: TokenSeconds = TokenSeconds()) {
@@ -20,7 +20,7 @@ struct StreamedPast: Sendable, Hashable {
         self.lacking = opened.lacking
     }
 
-    /// Takes in what the source says when it is asked once more, for ranges that are still missing.
+    /// Merges the state from a later session with the same source, for the ranges that are still missing.
     mutating func add(_ later: StreamedPast, _ missing: TokenRanges) {
         lacking = lacking.union(later.lacking)
         for (tokens, seconds) in missing.runs.flatMap({ later.watermarks.seconds(in: $0) }) {
@@ -29,7 +29,7 @@ struct StreamedPast: Sendable, Hashable {
     }
 }
 
-/// What a source that may itself be incomplete has said about the data that it sent.
+/// What a source that may itself be incomplete has reported about the data that it sent.
 package struct SalvagedRanges: Sendable, Hashable {
     /// The requested tokens in which the source was incomplete. It may lack rows and tombstones there.
     package var lacking: TokenRanges

@@ -5,17 +5,17 @@ import Environment
 import Primitives
 import Storage
 
-/// Fetches some ranges of one table from one node and makes them live here.
+/// Fetches ranges of one table from one source and makes them live on this node.
 ///
-///     open ─▶ whole files ─▶ rows, for each shard at once ─▶ close ─▶ live
+///     open ─▶ entire SSTables ─▶ rows, all shards concurrently ─▶ close ─▶ live
 ///       ▲            │ session gone │
-///       └────────────┴──────────────┘  resume, or start again if the source no longer has a file that it sent
+///       └────────────┴──────────────┘  resume, or start again if the source no longer has an SSTable that it sent
 ///
-/// Whole files come first: once they are here, everything before the position of the rows is, whatever another session
-/// finds in which file.
+/// Entire SSTables come first. After them, all data before the row position is here, regardless of which SSTables a
+/// later session finds it in.
 ///
-/// A whole file may hold rows whose tombstones have not arrived yet. If the source compacts both away between two sessions,
-/// the tombstones never arrive. So a file is kept only while each new session still offers it.
+/// An SSTable may hold rows whose tombstones have not arrived yet. If the source compacts both away between two
+/// sessions, the tombstones never arrive. An SSTable is therefore kept only while each new session still offers it.
 struct TablePull: Sendable {
     let engine: StorageEngine
     let peer: StreamPeer
@@ -33,7 +33,7 @@ struct TablePull: Sendable {
     /// What happens if the source has lost data in the ranges itself.
     enum IncompleteSource: Sendable {
         case fail
-        /// Reports what the source lacks, and takes none of its rows.
+        /// Reports what the source lacks, and accepts none of its rows.
         case skip
         case take(IncompleteSourceHook)
     }
@@ -42,13 +42,12 @@ struct TablePull: Sendable {
         if case .fail = ifIncomplete { false } else { true }
     }
 
-    /// Sessions in a row that ended before anything came.
+    /// The maximum number of consecutive sessions that end without progress.
     private static let idleSessionLimit = 10
 
-    /// Does all of it, again from the beginning when the table is emptied here meanwhile. A table that is dropped here
-    /// needs nothing any more.
+    /// Runs the pull. It starts over if the table is truncated locally in the meantime, and stops if it is dropped.
     ///
-    /// - Returns: what the source knew before; nil when the table is gone.
+    /// - Returns: the source's state before the stream, or nil if the table was dropped.
     /// - Throws: `StreamFailure`.
     func run() async throws -> StreamedPast? {
         while true {
@@ -101,7 +100,7 @@ struct TablePull: Sendable {
         }
     }
 
-    /// Gets everything into files; nil when nobody has the table any more.
+    /// Streams all data into `ingest`. Returns nil if the table was dropped on both nodes.
     private func fill(_ ingest: TableIngest) async throws -> StreamedPast? {
         var past: StreamedPast?
         let lanes: [LanePull] = engine.shards.indices.compactMap { shard in
@@ -156,12 +155,12 @@ struct TablePull: Sendable {
 
     // MARK: Sessions
 
-    /// Opens a session at a source that has finished the truncations that this node has begun: this node has emptied the table
-    /// already, so nothing would remove the source's older rows here.
+    /// Opens a session once the source has finished the truncations that this node has begun. This node has already
+    /// truncated the table, so nothing would remove the source's older rows here.
     ///
     /// A source that is still behind when the truncation must have ended never took part in it, and its rows are valid.
     ///
-    /// - Returns: nil when the table is gone here too.
+    /// - Returns: nil if the table was dropped on this node too.
     private func open(_ session: inout UUID, isFirst: Bool) async throws -> StreamMessages.Opened? {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         truncations?.noteStream(of: table)
@@ -197,7 +196,7 @@ struct TablePull: Sendable {
             } catch StreamTrouble.incomplete where acceptsIncomplete && !request.acceptsIncomplete {
                 request.acceptsIncomplete = true
             } catch StreamTrouble.unknownTable {
-                // One of the two is behind: it has not made the table yet, or this node has not dropped it yet.
+                // Either the source has not created the table yet, or this node has not dropped it yet.
                 guard try await TableIngest.begin(table, in: engine) != nil else { return nil }
                 let waited = Int64(clamping: peer.host.time.monotonicNanoseconds &- start)
                 guard Duration.nanoseconds(waited) < peer.settings.patience else {
@@ -214,7 +213,7 @@ struct TablePull: Sendable {
         } catch { throw peer.damaged("\(error)") }
     }
 
-    /// Lets the source forget the session; where that does not arrive its lease ends it.
+    /// Closes the session at the source. If the message is lost, the session's lease expires.
     private func close(_ session: UUID) async {
         let body: [UInt8] = session.bytes
         peer.messenger.send(.streamClose, body, to: peer.node)
@@ -252,7 +251,7 @@ struct TablePull: Sendable {
         _ lanes: [LanePull], _ session: UUID, _ opened: StreamMessages.Opened, into ingest: TableIngest
     ) async throws {
         let laneCount: Int = max(1, lanes.count { !$0.isDone })
-        // The filter of a lane whose share is larger than the others' grows with a second file.
+        // A lane with far more partitions than expected starts another SSTable, with its own Bloom filter.
         let expected: Int = opened.restPartitionCount / laneCount + opened.restPartitionCount / 8 + 64
         let works: [LoopWork<Void, any Error>] = lanes.map { lane in
             LoopWork("fetch the rows of a shard", on: engine.shards[lane.shard].loop, of: peer.host) {
@@ -264,7 +263,7 @@ struct TablePull: Sendable {
             do {
                 try await work.value()
             } catch {
-                // What cannot be mended counts more than a session that another one follows.
+                // Prefer a permanent failure over a lost session, which is simply reopened.
                 if failure == nil || TablePull.isGone(failure) { failure = error }
             }
         }
