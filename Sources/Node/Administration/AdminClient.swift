@@ -2,27 +2,27 @@ package import DataModel
 package import Environment
 import Primitives
 
-/// Why a node's admin port gave no answer, or another one than was asked for.
+/// Why a request to a node's admin port failed.
 package enum AdminClientError: Error, Equatable, Sendable {
     case unknownHost(String)
     case refused(host: String, port: UInt16)
     case timedOut(host: String, port: UInt16)
-    /// The node is not who it has to be, or does not speak TLS.
+    /// The node failed TLS verification, or does not support TLS.
     case insecure(host: String, port: UInt16, SecurityFault)
-    /// What is there ends the connection without an answer, as a port with TLS does to those who do not speak it.
+    /// The server closed the connection without a response, as a TLS port does with plaintext clients.
     case mute(host: String, port: UInt16)
-    /// Something answers there, and not as the admin port of a node.
+    /// The server is not the admin port of a node.
     case notAdmin(host: String, port: UInt16, reason: String)
-    /// The node wants to know who asks, or does not know the name and the password.
+    /// The node requires credentials, or has rejected them.
     case unauthorized(String)
-    /// The node says that the question is wrong.
+    /// The node rejected the request as invalid.
     case invalid(String)
-    /// The node says that it cannot do it.
+    /// The node could not carry out the request.
     case failed(String)
 }
 
 extension AdminClientError: CustomStringConvertible {
-    /// A sentence for whoever has asked.
+    /// A message for the user.
     package var description: String {
         switch self {
         case .unknownHost(let name): "The host \(name) is not known."
@@ -38,7 +38,7 @@ extension AdminClientError: CustomStringConvertible {
     }
 }
 
-/// Asks a node's admin port, one connection a question.
+/// A client for a node's admin port. It uses one connection per request.
 package struct AdminClient: Sendable {
     private let host: Host
     private let name: String
@@ -47,7 +47,7 @@ package struct AdminClient: Sendable {
     private let credentials: Credentials?
     private let security: (any TransportSecurity)?
 
-    /// A user and a password.
+    /// A user name and password.
     package struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomDebugStringConvertible,
         CustomReflectable
     {
@@ -59,13 +59,13 @@ package struct AdminClient: Sendable {
             self.password = password
         }
 
-        /// Without the password, for whatever shows values.
+        /// Omits the password, so that printing the value cannot leak it.
         package var description: String { "the credentials of \(user)" }
         package var debugDescription: String { description }
         package var customMirror: Mirror { Mirror(self, children: ["user": user]) }
     }
 
-    /// - Parameter security: what encrypts the connections, made ready by the network of `host`; nil for nothing.
+    /// - Parameter security: the TLS configuration, created by the network of `host`, or nil for plaintext.
     package init(
         _ name: String, port: UInt16, timeout: Duration = .seconds(10), credentials: Credentials? = nil,
         security: (any TransportSecurity)? = nil, host: Host
@@ -89,7 +89,7 @@ package struct AdminClient: Sendable {
         }
     }
 
-    /// The same node, for questions whose answers take longer.
+    /// Returns a client for the same node with another timeout, for slow requests.
     package func patient(for timeout: Duration) -> AdminClient {
         AdminClient(name, port: port, timeout: timeout, credentials: credentials, security: security, host: host)
     }
@@ -101,13 +101,13 @@ package struct AdminClient: Sendable {
         try await ask("POST", path, query)
     }
 
-    /// Has the node do something that takes long.
+    /// Runs a long operation on the node.
     ///
     /// - Parameters:
-    ///   - hear: told how far it is, from time to time, on a loop of the host.
-    ///   - isEnough: whether a report is all that the caller waits for; the work goes on.
-    /// - Returns: how it has ended, or the report that was enough.
-    /// - Throws: also when the connection ends before the work does, which then goes on.
+    ///   - hear: called with each progress report, on a loop of the host.
+    ///   - isEnough: whether the caller can stop waiting after this report. The operation keeps running.
+    /// - Returns: the final report, or the one that satisfied `isEnough`.
+    /// - Throws: also if the connection closes before the operation finishes. The operation keeps running.
     package func operate(
         _ path: String, _ query: [HTTPRequest.Parameter],
         hear: @escaping @Sendable (OperationReport) -> Void,
@@ -134,7 +134,8 @@ package struct AdminClient: Sendable {
         return report
     }
 
-    /// What was told last. `Sendable` is unchecked because it is written on one loop and read when that has ended.
+    /// The latest report. `Sendable` is unchecked because it is written on one loop and read only after the request
+    /// ends.
     private final class LastReport: @unchecked Sendable {
         private(set) var report: OperationReport?
         func take(_ report: OperationReport) { self.report = report }
@@ -162,7 +163,7 @@ package struct AdminClient: Sendable {
         try answer(try await converse(request(method, path, query), patience: timeout, hear: nil))
     }
 
-    /// Sends a JSON text to whatever speaks HTTP there, and returns its answer whatever it says.
+    /// Posts JSON to any HTTP server, and returns the response regardless of its status.
     package func send(
         _ body: [UInt8], to path: String, query: [HTTPRequest.Parameter] = []
     ) async throws(AdminClientError) -> HTTPResponse {
@@ -179,15 +180,14 @@ package struct AdminClient: Sendable {
     }
 
     /// - Parameters:
-    ///   - authority: the Host header; nil for the address, which an admin port without passwords requires.
-    ///   - patience: how long the node may say nothing.
-    ///   - hear: told of each line of an answer that comes line by line, and says whether it wants more; nil where none is
-    ///     expected.
+    ///   - authority: the Host header, or nil to use the address, which an admin port without passwords requires.
+    ///   - hear: called with each line of a streamed response, and returns whether to continue. Nil for other
+    ///     responses.
     private func converse(
         _ request: HTTPRequest, authority: String? = nil, patience: Duration, hear: (@Sendable (JSONValue) -> Bool)?
     ) async throws(AdminClientError) -> AdminConversation.Outcome {
         var failure: AdminClientError = .unknownHost(name)
-        // A name may stand for addresses of two families, only one of which the node listens at.
+        // A name may resolve to both IPv4 and IPv6 addresses while the node listens on only one of them.
         for address in try await addresses() {
             let loop: any Loop = host.loops[0]
             let conversation = AdminConversation(
@@ -240,7 +240,7 @@ package struct AdminClient: Sendable {
             throw .notAdmin(host: name, port: port, reason: "The response has status \(response.status).")
         }
         if response.status == 401 { throw .unauthorized(reason) }
-        // A node that is not ready yet says so in its own words.
+        // A node that is not ready yet supplies its own message.
         throw response.status < 500 ? .invalid(reason) : .failed(reason)
     }
 }

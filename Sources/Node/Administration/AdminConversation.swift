@@ -2,14 +2,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// One question and its answer: one message, or lines that come until the connection ends.
+/// One request and its response, which is either a single message or a stream of lines until the connection closes.
 ///
-/// `Sendable` is unchecked because everything that changes does so on the connection's loop.
+/// `Sendable` is unchecked because all mutation happens on the connection's loop.
 final class AdminConversation: ConnectionHandler, @unchecked Sendable {
     enum Outcome: Sendable {
-        /// The whole answer.
+        /// A complete response.
         case response(HTTPResponse)
-        /// The answer came line by line and has ended; what was told last is known to whoever was told.
+        /// A streamed response has ended. Its lines were passed to `hear`.
         case ended
         case timedOut
         case mute
@@ -18,9 +18,9 @@ final class AdminConversation: ConnectionHandler, @unchecked Sendable {
 
     private let request: [UInt8]
     private let loop: any Loop
-    /// How long the node may say nothing.
+    /// The idle timeout.
     private let patience: Duration
-    /// Told of each line, and says whether it wants more; nil where the answer is one message.
+    /// Called with each line, and returns whether to continue. Nil if the response is a single message.
     private let hear: (@Sendable (JSONValue) -> Bool)?
     private var arrived: [UInt8] = []
     private var isStreaming = false

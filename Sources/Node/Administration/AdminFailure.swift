@@ -1,10 +1,10 @@
 package import DataModel
 
-/// Why a node does not do what it was asked for.
+/// Why a node rejects an admin request.
 package enum AdminFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// The question is wrong: a keyspace, a table or a node that is not there, a key that is no value.
+    /// The request is invalid, for example because of an unknown keyspace, table or node, or a malformed key.
     case invalid(String)
-    /// It cannot be done now.
+    /// The request cannot be carried out now.
     case unavailable(String)
     /// The caller's role lacks a permission.
     case forbidden(String)
@@ -18,7 +18,7 @@ package enum AdminFailure: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String { reason }
 }
 
-/// The form in which failures travel.
+/// The JSON representation of a failure.
 package struct FailureReport: Report {
     package var reason: String
 

@@ -1,12 +1,12 @@
 import Primitives
 
-/// A name and a password in a header (RFC 7617).
+/// HTTP Basic authentication (RFC 7617).
 package enum BasicCredentials {
     package static func header(_ credentials: AdminClient.Credentials) -> String {
         "Basic " + Base64.encode(Array("\(credentials.user):\(credentials.password)".utf8))
     }
 
-    /// What a header says; nil when it is no such header.
+    /// Parses an Authorization header. Returns nil if it is not valid Basic authentication.
     package static func parse(_ header: String) -> (user: String, password: String)? {
         guard header.lowercased().hasPrefix("basic ") else { return nil }
         let text: Substring = header.dropFirst(6).drop { $0 == " " }

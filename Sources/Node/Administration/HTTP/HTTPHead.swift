@@ -1,17 +1,17 @@
-/// The lines in front of a message's body: a first line and headers (RFC 9112, sections 2 to 5).
+/// The start line and headers of an HTTP message (RFC 9112, sections 2 to 5).
 struct HTTPHead {
-    /// Why bytes are no head.
+    /// Why a head could not be parsed.
     enum Fault: Error, Equatable {
-        /// More of it may come.
+        /// More bytes are needed.
         case incomplete
         case tooLong
         case malformed(String)
     }
 
     let firstLine: [UInt8]
-    /// Names in small letters, values without blanks around them.
+    /// Names are lowercase, and values have no surrounding whitespace.
     let headers: [HTTPRequest.Parameter]
-    /// With the empty line at its end.
+    /// Includes the final empty line.
     let byteCount: Int
 
     static let maximumHeaderCount = 64
@@ -46,18 +46,18 @@ struct HTTPHead {
         headers.first { $0.name == name }?.value
     }
 
-    /// How long the body is by `Content-Length`; nil when that is not said.
+    /// Returns the `Content-Length`, or nil if the header is absent.
     func bodyByteCount() throws(Fault) -> Int? {
         let lengths: [HTTPRequest.Parameter] = headers.filter { $0.name == "content-length" }
         guard let first = lengths.first else { return nil }
-        // Two lengths that differ are how a request is hidden within another.
+        // Conflicting lengths enable request smuggling.
         guard lengths.allSatisfy({ $0.value == first.value }), !first.value.isEmpty, first.value.utf8.count <= 18,
             first.value.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }), let count = Int(first.value)
         else { throw .malformed("Content-Length is not a number.") }
         return count
     }
 
-    /// The offset behind the empty line; nil when there is none within the limit.
+    /// Returns the offset after the empty line, or nil if there is none within the limit.
     private static func end(of bytes: UnsafeRawBufferPointer, limit: Int) -> Int? {
         let last: Int = min(bytes.count, limit)
         guard last >= 4 else { return nil }
@@ -74,7 +74,7 @@ struct HTTPHead {
         guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > 0 else {
             throw .malformed("A header without a name.")
         }
-        // A blank in front of the colon, or of the name, is how proxies and servers are made to disagree.
+        // Whitespace before the colon or the name can make proxies and servers parse the message differently.
         guard line[..<colon].allSatisfy(isTokenByte) else { throw .malformed("The name of a header is malformed.") }
         var value: ArraySlice<UInt8> = line[(colon + 1)...]
         while let byte = value.first, byte == 0x20 || byte == 0x09 { value.removeFirst() }
@@ -86,7 +86,7 @@ struct HTTPHead {
         return HTTPRequest.Parameter(name, String(decoding: value, as: UTF8.self))
     }
 
-    /// The bytes of methods and names of headers (RFC 9110, section 5.6.2).
+    /// Whether a byte is allowed in methods and header names (RFC 9110, section 5.6.2).
     static func isTokenByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),

@@ -1,14 +1,14 @@
-/// One request of HTTP/1.1 (RFC 9112), as far as the admin interface takes them.
+/// An HTTP/1.1 request (RFC 9112), limited to what the admin interface supports.
 package struct HTTPRequest: Equatable, Sendable {
     package var method: String
-    /// What the path names, percent-decoded, such as `/hints/pending`.
+    /// The percent-decoded path, such as `/hints/pending`.
     package var path: String
-    /// Names and values behind the `?`, decoded, in the order in which they came.
+    /// The decoded query parameters, in their original order.
     package var query: [Parameter]
-    /// Names in small letters.
+    /// Names are lowercase.
     package var headers: [Parameter]
     package var body: [UInt8]
-    /// Whether the connection is to stay open after the answer.
+    /// Whether the connection stays open after the response.
     package var keepsConnection: Bool
 
     package struct Parameter: Hashable, Sendable {
@@ -33,18 +33,18 @@ package struct HTTPRequest: Equatable, Sendable {
         self.keepsConnection = keepsConnection
     }
 
-    /// The value of a query parameter; nil when it is missing or empty.
+    /// Returns the value of a query parameter, or nil if it is missing or empty.
     package func parameter(_ name: String) -> String? {
         guard let value = query.last(where: { $0.name == name })?.value, !value.isEmpty else { return nil }
         return value
     }
 
-    /// All values of a query parameter that are not empty, in their order.
+    /// Returns all non-empty values of a query parameter, in order.
     package func parameters(_ name: String) -> [String] {
         query.filter { $0.name == name && !$0.value.isEmpty }.map(\.value)
     }
 
-    /// Whether a query parameter says so: it is there without a value, or is `true`.
+    /// Whether a query parameter is `true` or is present without a value.
     package func flag(_ name: String) -> Bool {
         guard let value = query.last(where: { $0.name == name })?.value else { return false }
         return value.isEmpty || value == "true"
@@ -54,9 +54,9 @@ package struct HTTPRequest: Equatable, Sendable {
         headers.first { $0.name == name }?.value
     }
 
-    /// The bytes that a client sends.
+    /// Serializes the request.
     ///
-    /// - Parameter authority: host and port that it is connected to.
+    /// - Parameter authority: the host and port for the Host header.
     package func bytes(authority: String) -> [UInt8] {
         var target: String = PercentEncoding.encodedPath(path)
         if !query.isEmpty {
@@ -73,7 +73,7 @@ package struct HTTPRequest: Equatable, Sendable {
     }
 }
 
-/// Percent-encoding of URIs (RFC 3986, section 2.1), with `+` for a blank in queries.
+/// Percent-encoding of URIs (RFC 3986, section 2.1), with `+` for a space in queries.
 package enum PercentEncoding {
     private static let digits: [UInt8] = Array("0123456789ABCDEF".utf8)
 
@@ -93,7 +93,7 @@ package enum PercentEncoding {
         return String(decoding: encoded, as: UTF8.self)
     }
 
-    /// - Returns: nil when an escape is cut or wrong, or the bytes are no UTF-8.
+    /// - Returns: nil if an escape is truncated or invalid, or the bytes are not UTF-8.
     package static func decoded(_ text: some Sequence<UInt8>, plusIsBlank: Bool) -> String? {
         var bytes: [UInt8] = []
         var iterator = text.makeIterator()

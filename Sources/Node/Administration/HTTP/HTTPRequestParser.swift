@@ -1,11 +1,11 @@
-/// Reads requests from the front of what a client has sent. A pure value: the same bytes give the same answer.
+/// Parses requests from the start of a client's buffered bytes. A pure value: the same bytes give the same result.
 package struct HTTPRequestParser: Sendable {
     package enum Outcome: Equatable, Sendable {
-        /// More bytes must come.
+        /// More bytes are needed.
         case incomplete
-        /// A request and the number of bytes that it takes.
+        /// A request and the number of bytes that it occupies.
         case request(HTTPRequest, byteCount: Int)
-        /// Nothing behind this can be read either: the connection is to be closed with this answer.
+        /// Parsing cannot continue. The server must send this response and close the connection.
         case refused(status: Int, reason: String)
     }
 
@@ -29,8 +29,8 @@ package struct HTTPRequestParser: Sendable {
         }
     }
 
-    /// Whether bytes can be the beginning of a request: whoever speaks something else, as tools for JMX do, would wait
-    /// for an answer.
+    /// Whether the bytes can be the start of a request. A client of another protocol, such as JMX, would otherwise hang
+    /// waiting for a response.
     private static func mayBegin(_ bytes: UnsafeRawBufferPointer) -> Bool {
         for (index, byte) in bytes.prefix(maximumMethodByteCount).enumerated() {
             if byte == 0x20 { return index > 0 }

@@ -1,13 +1,13 @@
-/// An answer of HTTP/1.1.
+/// An HTTP/1.1 response.
 package struct HTTPResponse: Equatable, Sendable {
     package var status: Int
     package var contentType: String
     package var body: [UInt8]
-    /// Methods that are allowed instead of the one that was not.
+    /// The methods for the Allow header of a 405 response.
     package var allowed: [String]
-    /// Whether a name and a password are asked for.
+    /// Whether the response requests Basic authentication.
     package var asksForPassword = false
-    /// Whether it is a page for people, which then may load nothing from elsewhere, nor be shown inside of another one.
+    /// Whether the body is a web page. It may then neither load external resources nor be embedded in a frame.
     package var isPage = false
     /// The Retry-After of a received response, if it is a number.
     package var retryAfterSeconds: Int?
@@ -19,14 +19,14 @@ package struct HTTPResponse: Equatable, Sendable {
         self.allowed = allowed
     }
 
-    /// The bytes that a server sends.
+    /// Serializes the response.
     ///
-    /// - Parameter hasBody: false for the answer to HEAD, which tells of the body without showing it.
+    /// - Parameter hasBody: false for a response to HEAD, which describes the body without including it.
     package func bytes(keepsConnection: Bool, hasBody: Bool = true) -> [UInt8] {
         head(keepsConnection: keepsConnection) + (hasBody ? body : [])
     }
 
-    /// The bytes in front of the body.
+    /// Serializes the status line and headers.
     package func head(keepsConnection: Bool) -> [UInt8] {
         var head = "HTTP/1.1 \(status) \(HTTPResponse.reason(status))\r\n"
         head += "Content-Type: \(contentType)\r\nContent-Length: \(body.count)\r\nCache-Control: no-store\r\n"
@@ -42,14 +42,14 @@ package struct HTTPResponse: Equatable, Sendable {
         return Array((head + "\r\n").utf8)
     }
 
-    /// The head of an answer whose body comes piece by piece and ends with the connection.
+    /// Returns the head of a streamed response, whose body ends when the connection closes.
     package static func streamHead(contentType: String) -> [UInt8] {
         Array(
             ("HTTP/1.1 200 OK\r\nContent-Type: \(contentType)\r\nCache-Control: no-store\r\n"
                 + "Connection: close\r\n\r\n").utf8)
     }
 
-    /// The type of answers that are JSON values, one a line.
+    /// The content type of a response with one JSON value per line.
     package static let lineStreamType = "application/x-ndjson"
 
     private static func reason(_ status: Int) -> String {
@@ -74,13 +74,13 @@ package struct HTTPResponse: Equatable, Sendable {
     }
 }
 
-/// Reads the one answer that comes on a connection.
+/// Parses the single response of a connection.
 package struct HTTPResponseParser: Sendable {
     package enum Outcome: Equatable, Sendable {
         case incomplete
         case response(HTTPResponse)
         case malformed(String)
-        /// Nothing was answered, or what TLS answers to those who do not speak it.
+        /// There was no response, or only the TLS alert that a plaintext client gets.
         case mute
     }
 
@@ -91,7 +91,7 @@ package struct HTTPResponseParser: Sendable {
 
     /// - Parameter isAtEnd: whether the server has closed its side, which ends a body of unknown length.
     package func next(_ bytes: UnsafeRawBufferPointer, isAtEnd: Bool = false) -> Outcome {
-        // An alert of TLS begins with its type and the major version.
+        // A TLS alert starts with its record type and the major version.
         if isAtEnd && bytes.isEmpty || bytes.starts(with: [0x15, 0x03]) { return .mute }
         let head: HTTPHead
         let length: Int?

@@ -1,14 +1,14 @@
 package import DataModel
 
-/// A value of the admin interface, which travels as JSON.
+/// A value of the admin interface, which is sent as JSON.
 package protocol Report: Sendable, Equatable {
     var json: JSONValue { get }
 
-    /// - Throws: when a member is missing or of another kind; members that are not known are passed over.
+    /// - Throws: if a member is missing or has the wrong type. Unknown members are ignored.
     init(json: JSONValue) throws(MalformedReport)
 }
 
-/// Why a JSON value is not the report that it should be.
+/// Why a JSON value could not be decoded as a report.
 package struct MalformedReport: Error, Equatable, Sendable, CustomStringConvertible {
     package let description: String
 
@@ -20,7 +20,7 @@ package struct MalformedReport: Error, Equatable, Sendable, CustomStringConverti
 extension JSONValue {
     package static func integer(_ value: Int) -> JSONValue { .number(String(value)) }
 
-    /// The number, or null for what JSON cannot say: infinite and not a number.
+    /// Returns the number, or null for infinity and NaN, which JSON cannot represent.
     package static func decimal(_ value: Double) -> JSONValue {
         value.isFinite ? .number(String(value)) : .null
     }
@@ -46,7 +46,7 @@ package struct JSONRecord {
         self.members = members
     }
 
-    /// The value of a member; nil when it is missing or null.
+    /// The value of a member, or nil if it is missing or null.
     package subscript(name: String) -> JSONValue? {
         guard let value = members.last(where: { $0.name == name })?.value, value != .null else { return nil }
         return value
@@ -114,19 +114,19 @@ package struct JSONRecord {
 }
 
 extension JSONValue {
-    /// The value of a member; null when this is no object, or has no such member.
+    /// The value of a member, or null if this is not an object or has no such member.
     package subscript(name: String) -> JSONValue {
         guard case .object(let members) = self else { return .null }
         return members.last { $0.name == name }?.value ?? .null
     }
 
-    /// The elements; none when this is no list.
+    /// The elements, or none if this is not an array.
     package var elements: [JSONValue] { if case .array(let elements) = self { elements } else { [] } }
 
-    /// The members; none when this is no object.
+    /// The members, or none if this is not an object.
     package var members: [Member] { if case .object(let members) = self { members } else { [] } }
 
-    /// The text of a string or a number, the words `true` and `false`, and nothing for everything else.
+    /// The text of a string, number or boolean. Empty for any other value.
     package var plainText: String {
         switch self {
         case .string(let text), .number(let text): text
@@ -135,10 +135,10 @@ extension JSONValue {
         }
     }
 
-    /// The number; 0 when this is none.
+    /// The number, or 0 if this is not a number.
     package var decimalValue: Double { if case .number(let digits) = self { Double(digits) ?? 0 } else { 0 } }
 
-    /// The number without what is behind its point; 0 when this is none.
+    /// The number truncated to an integer, or 0 if this is not a number.
     package var integerValue: Int {
         if case .number(let digits) = self {
             Int(digits) ?? Int(clamping: Int64(exactly: decimalValue.rounded(.towardZero)) ?? 0)

@@ -1,7 +1,7 @@
 package import DataModel
 
 extension JSONValue {
-    /// The text of the value on one line.
+    /// The value as JSON on one line.
     package var compactText: String {
         switch self {
         case .null: "null"
@@ -14,7 +14,7 @@ extension JSONValue {
         }
     }
 
-    /// The text of the value with a line for each member and element, for people; without a line feed at its end.
+    /// The value as indented JSON with one line per member and element, without a trailing newline.
     package var indentedText: String { indentedText(depth: 0) }
 
     private func indentedText(depth: Int) -> String {

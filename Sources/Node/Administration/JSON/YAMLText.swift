@@ -1,7 +1,7 @@
 package import DataModel
 
 extension JSONValue {
-    /// The text of the value in YAML 1.2's block style.
+    /// The value as YAML 1.2 in block style.
     package var yamlText: String {
         var text = ""
         appendYAML(to: &text, depth: 0, isInline: false)
@@ -40,7 +40,7 @@ extension JSONValue {
         }
     }
 
-    /// Everything that is JSON is YAML too, so texts are written as JSON's.
+    /// JSON is a subset of YAML, so scalars are written as JSON.
     private var yamlScalar: String { compactText }
 
     private static func yamlKey(_ name: String) -> String {

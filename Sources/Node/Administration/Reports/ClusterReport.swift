@@ -2,7 +2,7 @@ package import DataModel
 
 /// The cluster as one node sees it (`nodetool describecluster`).
 package struct ClusterReport: Report {
-    /// A version of something and the nodes that have it.
+    /// A version and the nodes that have it.
     package struct VersionHolders: Report {
         package var version: String
         package var endpoints: [Endpoint]
@@ -50,7 +50,7 @@ package struct ClusterReport: Report {
         package var name: String
         /// Without its Java package.
         package var replicationClass: String
-        /// By name.
+        /// Sorted by name.
         package var options: [HTTPRequest.Parameter]
 
         package init(name: String, replicationClass: String, options: [HTTPRequest.Parameter]) {
@@ -84,14 +84,14 @@ package struct ClusterReport: Report {
     package var name: String
     package var clusterID: String
     package var snitch: String
-    /// Whether replicas are chosen by how quickly they answered.
+    /// Whether replicas are chosen by their measured latency.
     package var isSnitchDynamic: Bool
     package var partitioner: String
-    /// The epoch of the metadata, and the host ids of the nodes that decide about the next one.
+    /// The metadata epoch, and the host IDs of the metadata voters.
     package var epoch: Int
     package var voters: [String]
     package var schemaVersions: [VersionHolders]
-    /// Nodes of which nobody knows what they have.
+    /// The nodes whose versions are unknown.
     package var unreachable: [Endpoint]
     package var liveCount: Int
     package var joiningCount: Int
@@ -99,7 +99,7 @@ package struct ClusterReport: Report {
     package var leavingCount: Int
     package var datacenters: [Datacenter]
     package var releaseVersions: [VersionHolders]
-    /// By name.
+    /// Sorted by name.
     package var keyspaces: [Keyspace]
 
     package init(

@@ -1,6 +1,6 @@
 package import DataModel
 
-/// What a node knows of each node from gossip (`nodetool gossipinfo`).
+/// The gossip state of each node, as one node sees it (`nodetool gossipinfo`).
 package struct GossipReport: Report {
     package struct Value: Report {
         package var name: String
@@ -62,7 +62,7 @@ package struct GossipReport: Report {
         }
     }
 
-    /// By address.
+    /// Sorted by address.
     package var nodes: [Node]
 
     package init(nodes: [Node]) {
@@ -76,7 +76,7 @@ package struct GossipReport: Report {
     package var json: JSONValue { .record(["nodes": .array(nodes.map(\.json))]) }
 }
 
-/// How sure the failure detector is of each other node (`nodetool failuredetector`).
+/// The failure detector's state for each peer (`nodetool failuredetector`).
 package struct DetectorReport: Report {
     package struct Node: Report {
         package var endpoint: Endpoint
@@ -108,7 +108,7 @@ package struct DetectorReport: Report {
         }
     }
 
-    /// By address.
+    /// Sorted by address.
     package var nodes: [Node]
 
     package init(nodes: [Node]) {

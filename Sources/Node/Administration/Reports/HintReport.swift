@@ -21,11 +21,11 @@ package struct HandoffReport: Report {
     }
 }
 
-/// The hints that wait on a node (`nodetool listpendinghints`).
+/// The pending hints on a node (`nodetool listpendinghints`).
 package struct PendingHintsReport: Report {
     package struct Target: Report {
         package var id: String
-        /// Nil for a node that is no member any more, as are datacenter and rack.
+        /// Nil for a node that is no longer a member, as are `datacenter` and `rack`.
         package var endpoint: Endpoint?
         package var datacenter: String?
         package var rack: String?
@@ -74,7 +74,7 @@ package struct PendingHintsReport: Report {
         }
     }
 
-    /// By host id.
+    /// Sorted by host ID.
     package var targets: [Target]
 
     package init(targets: [Target]) {
@@ -91,7 +91,7 @@ package struct PendingHintsReport: Report {
 /// The replicas of a partition (`nodetool getendpoints`).
 package struct ReplicasReport: Report {
     package var token: Int64
-    /// In the order of the ring.
+    /// In ring order.
     package var endpoints: [Endpoint]
 
     package init(token: Int64, endpoints: [Endpoint]) {

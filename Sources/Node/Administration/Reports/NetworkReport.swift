@@ -1,11 +1,11 @@
 package import DataModel
 
-/// The messages between this node and the others (`nodetool netstats`).
+/// The message traffic between this node and its peers (`nodetool netstats`).
 package struct NetworkReport: Report {
-    /// Messages of one kind, all peers together.
+    /// The messages of one kind, summed over all peers.
     package struct Pool: Report {
         package var name: String
-        /// Requests that wait for their answer.
+        /// Requests that wait for a response.
         package var pending: Int
         /// Messages that were sent.
         package var completed: Int
@@ -33,7 +33,7 @@ package struct NetworkReport: Report {
         }
     }
 
-    /// What has gone between this node and one other over one lane.
+    /// The traffic with one peer over one lane.
     package struct Peer: Report {
         package var endpoint: Endpoint
         package var lane: String
@@ -94,13 +94,13 @@ package struct NetworkReport: Report {
 
     /// STARTING, JOINING, NORMAL, MOVING, LEAVING, DECOMMISSIONED, DRAINING or DRAINED.
     package var mode: String
-    /// Read repairs that were begun, and differences between replicas that were found: before the client's answer, and
-    /// after it; nil where they are not counted.
+    /// The read repairs that were attempted, and the mismatches found before (blocking) and after (background) the
+    /// response to the client. Nil if they are not counted.
     package var readRepairsAttempted: Int?
     package var readRepairsBlocking: Int?
     package var readRepairsBackground: Int?
     package var pools: [Pool]
-    /// By address and lane.
+    /// Sorted by address and lane.
     package var peers: [Peer]
 
     package init(

@@ -3,7 +3,7 @@ package import DataModel
 /// Whether a node serves clients.
 package struct Readiness: Report {
     package var isReady: Bool
-    /// What it still waits for; nil when it is ready.
+    /// What the node is still waiting for, or nil if it is ready.
     package var reason: String?
 
     package init(isReady: Bool, reason: String? = nil) {
@@ -19,12 +19,12 @@ package struct Readiness: Report {
     package var json: JSONValue { .record(["ready": .boolean(isReady), "reason": .optional(reason)]) }
 }
 
-/// The versions that a node has (`nodetool version`).
+/// The versions of a node (`nodetool version`).
 package struct VersionReport: Report {
-    /// Of Cassandra, whose clients it serves.
+    /// The Cassandra version that the node is compatible with.
     package var release: String
     package var cql: String
-    /// Of the native protocol, ascending.
+    /// The native protocol versions, sorted.
     package var protocols: [Int]
 
     package init(release: String, cql: String, protocols: [Int]) {
@@ -54,7 +54,7 @@ package struct VersionReport: Report {
     }
 }
 
-/// What a node says about itself (`nodetool info`).
+/// A node's status (`nodetool info`).
 package struct NodeReport: Report {
     package var id: String
     package var clusterName: String
@@ -68,28 +68,28 @@ package struct NodeReport: Report {
     package var loadByteCount: Int
     package var generation: Int
     package var uptimeSeconds: Int
-    /// Bytes of memory that the process has in use, and bytes of the machine; nil where that is not known.
+    /// The resident memory of the process and the memory of the machine, or nil if unknown.
     package var residentByteCount: Int?
     package var memoryByteCount: Int?
     package var shardCount: Int
     /// The epoch of the cluster's metadata.
     package var epoch: Int
     package var releaseVersion: String
-    /// Ascending.
+    /// Sorted.
     package var tokens: [Int64]
-    /// Nil where it is not known.
+    /// Nil if unknown.
     package var cache: Cache?
-    /// How much of the tables was verified lately, from 0 to 100; nil where nothing is to be verified.
+    /// The percentage of table data that was verified recently, from 0 to 100. Nil if there is nothing to verify.
     package var percentRepaired: Double?
-    /// What the node cannot do at present, and why; nil when it is well.
+    /// What the node currently cannot do, and why. Nil if it is healthy.
     package var condition: String?
     /// The certificates of its ports.
     package var certificates: [Certificate]
 
     package struct Certificate: Report {
-        /// clients, nodes or admin.
+        /// `clients`, `nodes` or `admin`.
         package var port: String
-        /// The last day, in UTC.
+        /// The last day of validity, in UTC.
         package var endDate: String
 
         package init(port: String, endDate: String) {
@@ -105,7 +105,7 @@ package struct NodeReport: Report {
         package var json: JSONValue { .record(["port": .string(port), "end_date": .string(endDate)]) }
     }
 
-    /// The cache of blocks of files.
+    /// The SSTable block cache.
     package struct Cache: Report {
         package var entryCount: Int
         package var byteCount: Int

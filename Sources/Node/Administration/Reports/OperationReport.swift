@@ -1,6 +1,6 @@
 package import DataModel
 
-/// A piece of work that a node does for an operator: how far it is, or how it has ended.
+/// The progress or the result of an operation that an operator has started.
 package struct OperationReport: Report {
     package enum State: String, Sendable, CaseIterable {
         case running, done, failed, stopped
@@ -9,17 +9,15 @@ package struct OperationReport: Report {
     package var id: String
     package var name: String
     package var state: State
-    /// How much is done of how much, in `unit`; both 0 while that is not known.
+    /// The completed and the total work, in `unit`. Both are 0 while they are unknown.
     package var done: Int
     package var total: Int
     package var unit: String
     package var startedMilliseconds: Int
     package var durationMilliseconds: Int
-    /// What is being done now.
+    /// The current step.
     package var activity: String?
-    /// Why it has failed.
     package var reason: String?
-    /// What it has come to.
     package var result: JSONValue
 
     package init(
@@ -63,7 +61,7 @@ package struct OperationReport: Report {
     }
 }
 
-/// A report that is passed on as it is.
+/// A report that passes arbitrary JSON through unchanged.
 package struct Document: Report {
     package var json: JSONValue
 

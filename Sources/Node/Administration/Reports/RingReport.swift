@@ -1,9 +1,9 @@
 package import DataModel
 
-/// What a node is to the ring, in the words that operators know.
+/// The state of a node in the ring, as `nodetool` shows it.
 package enum RingState: String, Sendable, CaseIterable {
     case normal, leaving, joining, moving
-    /// It is in the ring no more. Rings do not show it; the node itself says so.
+    /// The node is no longer in the ring. Only the node itself reports this state.
     case left
 
     /// The second letter of `UN`.
@@ -20,7 +20,7 @@ package enum RingState: String, Sendable, CaseIterable {
     package var word: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
 }
 
-/// An address and a port, without a rule about their form.
+/// An address and a port. Their format is not validated.
 package struct Endpoint: Hashable, Sendable, Comparable {
     package var address: String
     package var port: Int
@@ -30,7 +30,7 @@ package struct Endpoint: Hashable, Sendable, Comparable {
         self.port = port
     }
 
-    /// Numbers in addresses count as numbers: 127.0.0.2 comes before 127.0.0.10.
+    /// IPv4 addresses sort numerically, so 127.0.0.2 comes before 127.0.0.10.
     package static func < (left: Endpoint, right: Endpoint) -> Bool {
         (left.sortKey, left.address, left.port) < (right.sortKey, right.address, right.port)
     }
@@ -47,7 +47,7 @@ package struct Endpoint: Hashable, Sendable, Comparable {
     }
 }
 
-/// One node of the ring as the node that was asked sees it.
+/// One node of the ring, as the queried node sees it.
 package struct RingNode: Report {
     package var id: String
     package var endpoint: Endpoint
@@ -56,15 +56,15 @@ package struct RingNode: Report {
     package var rack: String
     package var isUp: Bool
     package var state: RingState
-    /// Bytes of its data; nil when it has not said so.
+    /// The size of the node's data, or nil if it has not reported it.
     package var loadByteCount: Int?
     package var tokenCount: Int
-    /// The part of the data that it keeps, 0 to 1.
+    /// The fraction of the data that the node owns, from 0 to 1.
     package var owned: Double?
     package var releaseVersion: String
-    /// Ascending; empty where only their number was asked for.
+    /// Sorted. Empty if only the token count was requested.
     package var tokens: [Int64]
-    /// What the node says that it cannot do at present, and why; nil when it is well.
+    /// What the node reports that it currently cannot do, and why. Nil if it is healthy.
     package var condition: String?
 
     package init(
@@ -106,7 +106,7 @@ package struct RingNode: Report {
         self.condition = try record.optionalText("condition")
         self.tokens = []
         guard record["tokens"] != nil else { return }
-        // Tokens are texts: readers of JSON that make every number a floating-point one would change them.
+        // Tokens are strings, because JSON parsers that read all numbers as doubles would round them.
         for text in try record.texts("tokens") {
             guard let token = Int64(text) else { throw MalformedReport("A token is not a number.") }
             tokens.append(token)
@@ -137,15 +137,15 @@ package struct RingNode: Report {
 
 /// All nodes of the ring (`nodetool status`, `nodetool ring`).
 package struct RingReport: Report {
-    /// The keyspace that ownership is counted for; nil when none was named.
+    /// The keyspace for which ownership is computed, or nil if none was given.
     package var keyspace: String?
     /// Whether `owned` counts replicas, and not just tokens.
     package var isOwnershipEffective: Bool
-    /// What must be said about ownership.
+    /// A caveat about the ownership figures.
     package var note: String?
-    /// By datacenter, then by address.
+    /// Sorted by datacenter, then by address.
     package var nodes: [RingNode]
-    /// What others can do to the node that was asked without showing who they are, in sentences.
+    /// Warnings about what unauthenticated clients can do on the queried node.
     package var openDoors: [String]
 
     package init(
@@ -174,6 +174,6 @@ package struct RingReport: Report {
         ])
     }
 
-    /// The names of the datacenters, ascending.
+    /// The names of the datacenters, sorted.
     package var datacenters: [String] { Set(nodes.map(\.datacenter)).sorted() }
 }

@@ -1,16 +1,16 @@
 package import DataModel
 
-/// How far the cluster is with an upgrade (`nodetool upgrade`).
+/// The progress of a cluster upgrade (`nodetool upgrade`).
 package struct UpgradeReport: Report {
     package struct Node: Report {
         package var id: String
         package var endpoint: Endpoint
         package var isUp: Bool
-        /// Nil for releases that do not tell theirs, and for nodes that have not been heard of yet.
+        /// Nil if the node's release does not announce its version, or its gossip state has not arrived yet.
         package var release: String?
-        /// The newest formats that it knows; nil when it has not been heard of yet.
+        /// The newest format version that the node supports, or nil if its gossip state has not arrived yet.
         package var formats: Int?
-        /// Whether the cluster waits for it before it goes on to newer formats.
+        /// Whether the node blocks the switch to a newer format version.
         package var isWaitedFor: Bool
 
         package init(
@@ -42,13 +42,14 @@ package struct UpgradeReport: Report {
         }
     }
 
-    /// What the cluster writes: a node that does not know that much is refused.
+    /// The format version that the cluster writes. A node that does not support it is rejected.
     package var written: Int
-    /// The newest that any node knows.
+    /// The newest version that any node supports.
     package var newest: Int
-    /// When the cluster goes on to what all nodes know, as long as none starts or stops before; nil when it does not.
+    /// When the cluster switches to the newest common version, unless a node starts or stops first. Nil if no switch is
+    /// due.
     package var goesOnAt: String?
-    /// By address.
+    /// Sorted by address.
     package var nodes: [Node]
 
     package init(written: Int, newest: Int, goesOnAt: String?, nodes: [Node]) {
@@ -58,7 +59,7 @@ package struct UpgradeReport: Report {
         self.nodes = nodes.sorted { $0.endpoint < $1.endpoint }
     }
 
-    /// Whether nodes can still go back to the release before: the cluster writes what that one reads.
+    /// Whether nodes can still be rolled back, because the previous release can read what the cluster writes.
     package var canGoBack: Bool { written < newest }
 
     package init(json: JSONValue) throws(MalformedReport) {

@@ -15,7 +15,6 @@ package struct TextTable {
         rows.append(cells)
     }
 
-    /// How wide each column is.
     package var widths: [Int] {
         var widths: [Int] = []
         for row in rows {
@@ -27,14 +26,14 @@ package struct TextTable {
         return widths
     }
 
-    /// The rows, each with a line feed.
+    /// Returns the rows, each ending with a newline.
     ///
-    /// - Parameter widths: of columns that are aligned with those of other tables.
+    /// - Parameter widths: column widths that align this table with others.
     package func text(widths: [Int]? = nil) -> String {
         let widths: [Int] = widths ?? self.widths
         return rows.map { row in
             let cells: [String] = row.enumerated().map { column, cell in
-                // Nothing follows the last column, so that lines have no blanks at their ends.
+                // The last column is not padded, so that lines have no trailing spaces.
                 column == row.count - 1 ? cell : TextTable.padded(cell, widths[column])
             }
             return cells.joined(separator: separator) + "\n"
@@ -50,9 +49,9 @@ package struct TextTable {
     }
 }
 
-/// Numbers for people.
+/// Formats numbers for display.
 package enum FigureText {
-    /// With exactly so many decimal places.
+    /// Formats a value with exactly `places` decimal places.
     package static func decimal(_ value: Double, places: Int) -> String {
         guard value.isFinite, abs(value) < 1e9 else { return "?" }
         var scale: Int64 = 1
@@ -68,7 +67,7 @@ package enum FigureText {
         decimal(part * 100, places: places) + "%"
     }
 
-    /// Bytes in the largest unit of which there is a whole one, with at most two decimal places: `306.77 KiB`.
+    /// Formats a size in the largest unit that gives at least 1, with at most two decimal places: `306.77 KiB`.
     package static func byteCount(_ count: Int) -> String {
         var value = Double(count)
         var unit = "bytes"
