@@ -41,7 +41,7 @@ struct S3Client: Sendable {
         throw .cancelled
     }
 
-    /// Makes one attempt, even in a cancelled task, and ignores its outcome.
+    /// Makes one attempt, even in a canceled task, and ignores its outcome.
     func sendOnce(_ request: S3Request) async {
         await service.threads.run { _ = try? attempt(request, HTTPTransfer.Cancellation()) }
     }
@@ -69,7 +69,7 @@ struct S3Client: Sendable {
         return failure.kind == .transient ? .unavailable(text) : .refused(text)
     }
 
-    /// Blocks.
+    /// Blocks the calling thread.
     private func attempt(
         _ request: S3Request, _ cancellation: HTTPTransfer.Cancellation
     ) throws(AttemptFailure) -> S3Response {

@@ -10,7 +10,7 @@ final class S3Upload: ObjectUpload, @unchecked Sendable {
     let partByteCount: Int
     private let key: String
     private let client: S3Client
-    /// Stored with the object, to recognise it after the response to the completion was lost.
+    /// Stored with the object, to recognize it if the response to the completion is lost.
     private let marker: String
     private var remainingByteCount: Int
     /// Nil for a single PUT.

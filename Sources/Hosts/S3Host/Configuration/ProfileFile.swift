@@ -9,7 +9,7 @@ struct ProfileFile {
     /// Values by section and lower-case key. A key that is indented below `s3 =` has the prefix `s3.`.
     private(set) var sections: [String: [String: String]] = [:]
 
-    /// Blocks. A file that does not exist is empty.
+    /// Blocking. A file that does not exist counts as empty.
     init(path: String?) throws(ObjectStoreError) {
         guard let path else { return }
         let bytes: [UInt8]

@@ -33,7 +33,7 @@ struct S3Configuration: Sendable {
             return found
         }
         let sections: [[String: String]] = try profile()
-        // The keys of such a profile are another identity than the one that it asks for.
+        // Such a profile's own keys belong to a different identity than the role that it asks for.
         if sections.contains(where: { $0["role_arn"] != nil }) {
             throw .refused("The AWS profile \(profileName) has role_arn, which is not supported. Use an access key.")
         }

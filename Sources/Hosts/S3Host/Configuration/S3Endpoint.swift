@@ -53,7 +53,7 @@ struct S3Endpoint: Sendable {
     func path(of key: String?) throws(AttemptFailure) -> String {
         guard let key else { return bucketPath.isEmpty ? "/" : bucketPath }
         let encoded: String = HTTPText.percentEncoded(key, keepingSlashes: true)
-        // Such keys would address the bucket itself or, once the path is normalised, another object.
+        // Such keys would address the bucket itself or, once the path is normalized, another object.
         let names: [Substring] = encoded.split(separator: "/", omittingEmptySubsequences: false)
         if names.contains(where: { ["", ".", ".."].contains($0) }) {
             throw AttemptFailure(.permanent, "It is not a valid object key.")

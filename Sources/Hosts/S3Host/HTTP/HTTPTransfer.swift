@@ -19,7 +19,7 @@ struct HTTPTransfer: Sendable {
     let headers: [String: String]
     let body: [UInt8]?
     let responseByteLimit: Int
-    /// How long connecting may take, and how long no byte may move.
+    /// The timeout for connecting, and for a transfer that makes no progress.
     let stallTimeout: Duration
     let caFile: String?
     let bypassesProxy: Bool
