@@ -44,7 +44,7 @@ package final class KafkaProducer: @unchecked Sendable {
         }
         let configuration: UnsafeMutableRawPointer? = Self.configuration(kafka, reportingTo: deliveries)
         var reason: [CChar] = [CChar](repeating: 0, count: 512)
-        // Acknowledgements are counted, so successes have to be reported too.
+        // Acknowledgments are counted, so successes have to be reported too.
         let isValid: Bool = (properties + [("delivery.report.only.error", "false")]).allSatisfy { name, value in
             kafka.conf_set(configuration, name, value, &reason, reason.count) == 0
         }
@@ -59,7 +59,7 @@ package final class KafkaProducer: @unchecked Sendable {
         (self.kafka, self.client, self.topic) = (kafka, client, topic)
     }
 
-    /// Waits until a broker answers, so that a wrong address or login fails at the start.
+    /// Waits until a broker responds, so that a wrong address or login fails at startup.
     package func connect(timeout: Duration) async throws {
         try await thread.run { [self] in
             var metadata: UnsafeRawPointer?
