@@ -4,22 +4,22 @@ import NIOSSL
 import NIOTLS
 import SystemHost
 
-/// What is wanted of the other side.
+/// The requirements for the peer's certificate.
 struct PeerDemands {
-    /// Who it has to be; nil for whoever is at its address.
+    /// The expected host name, or nil to check the peer's IP address.
     var hostName: String?
-    /// Whether a certificate that it shows is held against the trusted ones.
+    /// Whether the peer's certificate is verified against the trust store.
     let isChecked: Bool
     let objection: ServerSecurity.Objection?
 }
 
-/// Sees to it that a handshake ends: tells the connection when it has, closes the channel when it takes too long, and says
-/// in this project's words what went wrong.
+/// Monitors a TLS handshake. It notifies the connection when the handshake completes, closes the channel on a timeout,
+/// and translates TLS errors into `SecurityFault`.
 final class HandshakeWatch: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
 
-    /// What encrypts; nil until it is known whether anything does.
+    /// The TLS handler, or nil until the connection is known to be encrypted.
     var handler: NIOSSLHandler?
     private let demands: PeerDemands
     private let limit: TimeAmount
@@ -108,10 +108,11 @@ final class HandshakeWatch: ChannelInboundHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         switch error {
         case NIOSSLError.uncleanShutdown where isDone:
-            // The stream ends without a farewell, as it would without encryption; what it carries knows its own lengths.
+            // The peer closed without a close_notify. That is harmless, because the protocols inside frame their own
+            // messages.
             break
         case NIOSSLError.shutdownFailed, is NIOSSLCloseTimedOutError:
-            // The channel is being closed, for a reason that somebody has told or does not want told.
+            // The channel is already closing, and any cause that matters has been reported.
             break
         case is NetworkError, is IOError, is ChannelError:
             context.fireErrorCaught(error)
@@ -145,9 +146,9 @@ extension PeerCertificate {
     }
 }
 
-/// From BoringSSL's errors to words.
+/// Converts BoringSSL errors into messages.
 enum TLSWords {
-    /// What is said between the library's name and the place in its source, such as CERTIFICATE_VERIFY_FAILED.
+    /// Extracts the reason code, such as CERTIFICATE_VERIFY_FAILED, and returns it as lowercase words.
     static func reason(_ error: any Error) -> String {
         let text: String = stack(error)?.first.map { "\($0)" } ?? "\(error)"
         guard

@@ -1,8 +1,8 @@
 import Primitives
 
-/// The names in a certificate of which BoringSSL's Swift does not tell: RFC 5280, sections 4.1 and 4.2.1.6.
+/// The certificate names that swift-nio-ssl does not expose (RFC 5280, sections 4.1 and 4.2.1.6).
 ///
-/// What is not understood is left out, so that nobody gets a name that the certificate does not clearly have.
+/// Anything that cannot be parsed is omitted, so that no peer gets a name that its certificate does not clearly have.
 struct SubjectNames: Equatable {
     private(set) var commonName: String?
     private(set) var uris: [String] = []
@@ -13,7 +13,8 @@ struct SubjectNames: Equatable {
             let signed = DERElement.all(in: outer.contents).first
         else { return }
         let fields: [DERElement] = DERElement.all(in: signed.contents)
-        // The version is left out by the first one; the subject stands behind number, algorithm, issuer and validity.
+        // A version 1 certificate omits the version. The subject follows the serial number, algorithm, issuer and
+        // validity.
         let subject: Int = fields.first?.tag == DERElement.version ? 5 : 4
         if fields.indices.contains(subject) { commonName = SubjectNames.commonName(fields[subject]) }
         if let extensions = fields.last, extensions.tag == DERElement.extensions {
@@ -21,7 +22,7 @@ struct SubjectNames: Equatable {
         }
     }
 
-    /// The last of several, which is the one that says most.
+    /// Returns the last common name, which is the most specific one.
     private static func commonName(_ subject: DERElement) -> String? {
         let attributes: [[DERElement]] = DERElement.all(in: subject.contents).flatMap {
             DERElement.all(in: $0.contents)
@@ -36,7 +37,7 @@ struct SubjectNames: Equatable {
         let found: [[DERElement]] = DERElement.all(in: list.contents).map { DERElement.all(in: $0.contents) }.filter {
             $0.first?.isIdentifier([0x55, 0x1D, 0x11]) ?? false
         }
-        // Whether it is critical may stand between the identifier and the value.
+        // The optional critical flag may come between the identifier and the value.
         guard found.count == 1, let value = found[0].last, value.tag == DERElement.octets,
             let names = DERElement.all(in: value.contents).first
         else { return [] }
@@ -47,14 +48,14 @@ struct SubjectNames: Equatable {
     }
 }
 
-/// One value of ASN.1 in its distinguished encoding: X.690, section 10.
+/// One ASN.1 value in DER (X.690, section 10).
 private struct DERElement {
     static let identifier: UInt8 = 0x06
     static let octets: UInt8 = 0x04
     static let version: UInt8 = 0xA0
     static let extensions: UInt8 = 0xA3
     static let uri: UInt8 = 0x86
-    /// Texts that are UTF-8, or a part of it: UTF8String, PrintableString and IA5String.
+    /// The string types that are UTF-8 or a subset of it: UTF8String, PrintableString and IA5String.
     static let textTags: Set<UInt8> = [0x0C, 0x13, 0x16]
 
     let tag: UInt8
@@ -64,7 +65,7 @@ private struct DERElement {
         tag == DERElement.identifier && contents.elementsEqual(bytes)
     }
 
-    /// The elements one after the other; none when the bytes are anything else.
+    /// Parses consecutive elements. Returns none if the bytes are malformed.
     static func all(in bytes: ArraySlice<UInt8>) -> [DERElement] {
         var rest: ArraySlice<UInt8> = bytes
         var found: [DERElement] = []
@@ -76,7 +77,7 @@ private struct DERElement {
         return found
     }
 
-    /// Up to 127 in one byte, else in as many bytes as the first one says; certificates take three at most.
+    /// Reads a length: one byte up to 127, otherwise a byte count and that many bytes. Certificates need at most three.
     private static func length(_ rest: inout ArraySlice<UInt8>) -> Int? {
         guard let first = rest.popFirst() else { return nil }
         if first < 0x80 { return Int(first) }

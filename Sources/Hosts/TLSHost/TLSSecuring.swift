@@ -3,13 +3,13 @@ import NIOCore
 import NIOSSL
 package import SystemHost
 
-/// TLS for the streams of the system host, by BoringSSL: version 1.2 or later.
+/// TLS 1.2 or later for the connections of the system host, implemented with BoringSSL.
 ///
-/// Keys and certificates come as bytes; the only files that are read are those of the authorities that the machine trusts.
+/// Keys and certificates are passed as bytes. The only files that are read are those of the system trust store.
 package struct TLSSecuring: ChannelSecuring {
-    /// How long two sides may take to agree on keys.
+    /// The handshake timeout.
     private let handshakeLimit: Duration
-    /// How long the farewell of the other side is waited for.
+    /// How long to wait for the peer's close_notify.
     private static let farewellLimit: TimeAmount = .seconds(1)
 
     package init(handshakeLimit: Duration = .seconds(10)) {
@@ -72,17 +72,17 @@ package struct TLSSecuring: ChannelSecuring {
         do {
             return try NIOSSLContext(configuration: configuration)
         } catch NIOSSLError.failedToLoadPrivateKey {
-            // The key was read before, so that only its being with this certificate can be wrong.
+            // The key has already been parsed, so the only remaining cause is that it does not match the certificate.
             throw .keyMismatch
         } catch { throw .unusable(TLSWords.reason(error)) }
     }
 }
 
-/// A certificate chain and a key that can be used now.
+/// A parsed key and a certificate chain that is currently valid.
 private struct LoadedIdentity {
     let chain: [NIOSSLCertificateSource]
     let key: NIOSSLPrivateKey
-    /// When the first of the chain ends.
+    /// The earliest expiry time in the chain.
     let endSeconds: Int64
 
     init(_ identity: TransportIdentity, atSeconds seconds: Int64) throws(SecurityFault) {

@@ -5,12 +5,12 @@ import Primitives
 import Synchronization
 import SystemHost
 
-/// Keys and certificates in BoringSSL's form, for any number of channels.
+/// A BoringSSL context with keys and certificates, shared by any number of channels.
 ///
 ///     socket ── (FirstByte) ── NIOSSLHandler ── HandshakeWatch ── SystemConnection
 final class TLSSecurity: ChannelSecurity {
     enum Side: Sendable {
-        /// Whether streams that do not begin with a handshake are plain.
+        /// `acceptsPlain`: whether a connection that does not start with a handshake is accepted as plaintext.
         case server(acceptsPlain: Bool)
         case client(hostName: String?)
     }
@@ -51,7 +51,7 @@ final class TLSSecurity: ChannelSecurity {
         let limit: Duration = min(handshakeLimit, timeout ?? handshakeLimit)
         switch side {
         case .client(let hostName):
-            // An address is compared with those in the certificate, a name is told to the other side too.
+            // An IP address is only checked against the certificate. A host name is also sent as SNI.
             let isAddress: Bool = hostName.map { (try? SocketAddress(ipAddress: $0, port: 0)) != nil } ?? true
             let handler: NIOSSLClientHandler
             do {
@@ -74,10 +74,9 @@ final class TLSSecurity: ChannelSecurity {
     private typealias SocketAddress = NIOCore.SocketAddress
 }
 
-/// Tells by the first byte of a stream whether it is encrypted: handshakes begin with 22, and no version of CQL's protocol
-/// has that number.
+/// Detects TLS from the first byte of a connection. A handshake starts with 22, which is not a CQL protocol version.
 ///
-/// Stands before everything else until the byte has come, and then leaves.
+/// It is the first handler in the pipeline, and removes itself once that byte has arrived.
 private final class FirstByte: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
 
