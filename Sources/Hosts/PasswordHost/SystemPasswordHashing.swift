@@ -2,20 +2,20 @@ import CCrypt
 import Environment
 import SystemHost
 
-/// bcrypt by the system's libcrypt, on threads of its own that make way for everybody else.
+/// Computes bcrypt hashes with the system's libcrypt, on dedicated low-priority threads.
 ///
-/// Whatever number of passwords waits, no more processors work on them than there are threads here: those who serve
-/// requests keep the rest.
+/// However many passwords are queued, hashing uses at most one CPU per thread, which leaves the rest for serving
+/// requests.
 package final class SystemPasswordHashing: PasswordHashing {
     private let threads: BlockingThreads
 
-    /// - Parameter threadCount: how many hashes are worked out at once.
+    /// - Parameter threadCount: the number of hashes that are computed concurrently.
     package init(threadCount: Int = 1) {
         self.threads = BlockingThreads(limit: threadCount, purpose: .patientWork)
     }
 
     package func hash(_ password: [UInt8], as setting: String) async -> String? {
-        // libcrypt knows older hashes too, which are no protection; and what is behind a zero would not count.
+        // libcrypt also supports older, insecure schemes, and it would ignore everything after a NUL byte.
         guard setting.hasPrefix("$2"), !password.contains(0), !setting.utf8.contains(0) else { return nil }
         return await threads.run { SystemPasswordHashing.crypt(password, setting) }
     }
@@ -24,7 +24,7 @@ package final class SystemPasswordHashing: PasswordHashing {
         let data = UnsafeMutableRawPointer.allocate(byteCount: MemoryLayout<crypt_data>.size, alignment: 16)
         data.initializeMemory(as: UInt8.self, repeating: 0, count: MemoryLayout<crypt_data>.size)
         defer {
-            // It holds the password.
+            // Wipe the buffer, because it holds the password.
             data.initializeMemory(as: UInt8.self, repeating: 0, count: MemoryLayout<crypt_data>.size)
             data.deallocate()
         }
