@@ -6,11 +6,11 @@ import Primitives
 package import Query
 import Synchronization
 
-/// Finds out whether somebody is who he says, for all doors of a node.
+/// Authenticates clients for all ports of a node.
 ///
-///     name, password ─▶ known since a while, or being checked? ─▶ bcrypt, on a thread of its own ─▶ may he log in here?
+///     name, password ─▶ cached, or check in progress? ─▶ bcrypt, on a separate thread ─▶ may the role log in here?
 ///
-/// Whoever is wrong waits for the answer, longer each time.
+/// The response to a failed login is delayed, and the delay grows with each failure.
 package final class Authenticator: Sendable {
     package let options: AccessOptions
     private let host: Host
@@ -19,20 +19,20 @@ package final class Authenticator: Sendable {
     private let held = Mutex(AccessRules())
     private let memory: Mutex<CredentialMemory>
     private let attempts = Mutex(LoginAttempts())
-    /// The passwords that are being checked, each with those who wait for the same one.
+    /// The password checks in progress, each with the logins that wait for its result.
     private let checks = Mutex<[CredentialMemory.Key: [UnsafeContinuation<Check?, Never>]]>([:])
 
-    /// What is found out about a password.
+    /// The result of a password check.
     private enum Check {
         case right, wrong
-        /// Too many others are being checked.
+        /// Too many other checks are in progress.
         case refused
     }
 
-    /// No name and no password has more bytes; what is longer is not looked at.
+    /// Longer names and passwords are rejected without hashing.
     private static let maximumByteCount = 1_024
 
-    /// Compared with where there is no such role, so that names cannot be found out by the time it takes.
+    /// A dummy hash that is checked for unknown roles, so that timing does not reveal which roles exist.
     private static let nobody = "$2a$10$......................0123456789abcdefghijklmnopqrstu"
 
     package init(_ options: AccessOptions, datacenter: String, on host: Host, _ log: Logger) {
@@ -43,19 +43,19 @@ package final class Authenticator: Sendable {
         self.memory = Mutex(CredentialMemory(host.entropy))
     }
 
-    /// Goes by other rules from now on.
+    /// Replaces the access rules.
     package func take(_ rules: AccessRules) { held.withLock { $0 = rules } }
 
     package var rules: AccessRules { held.withLock { $0 } }
 
-    /// How many logins there were, and how many were refused.
+    /// The numbers of successful and failed logins.
     package var counts: (succeeded: Int, failed: Int) { attempts.withLock { ($0.successCount, $0.failureCount) } }
 
     // MARK: Passwords
 
-    /// The role of whoever has a name and a password.
+    /// Authenticates a name and password, and returns the role.
     ///
-    /// - Throws: the error for him, after a while.
+    /// - Throws: the error for the client, after a delay if the login failed.
     package func authenticate(
         _ name: String, _ password: String, from address: SocketAddress
     ) async throws(CQLError) -> String {
@@ -64,7 +64,7 @@ package final class Authenticator: Sendable {
         if check == .refused {
             throw .overloaded(message: "Too many logins are in progress; try again in a moment")
         }
-        // As it is now: it may have been changed while the password waited for its turn.
+        // Read the role again: it may have changed while the check was queued.
         let role: Role? = rules.roles[name]
         let refusal: CQLError?
         if check == .right, let role, role.passwordHash == hash {
@@ -82,9 +82,9 @@ package final class Authenticator: Sendable {
         throw refusal
     }
 
-    /// Checks a password, once for all who come with it at the same time: after a restart a driver has many connections.
+    /// Checks a password. Concurrent identical logins share one check: drivers open many connections after a restart.
     ///
-    /// - Parameter known: what is kept of the role's password; nil where there is no such role, or it has none.
+    /// - Parameter known: the role's password hash; nil if the role does not exist or has no password.
     private func check(_ password: [UInt8], _ name: String, _ known: String?, _ address: SocketAddress) async -> Check {
         guard password.count <= Authenticator.maximumByteCount, name.utf8.count <= Authenticator.maximumByteCount else {
             return .wrong
@@ -124,7 +124,7 @@ package final class Authenticator: Sendable {
 
     // MARK: Certificates
 
-    /// The role of whoever has shown a certificate: that of the first of its names that is bound to one.
+    /// Returns the role bound to the first identity in the certificate that has a binding.
     package func role(of certificate: PeerCertificate) -> String? {
         let rules: AccessRules = self.rules
         for name in Authenticator.identities(in: certificate) {
@@ -136,8 +136,8 @@ package final class Authenticator: Sendable {
         return nil
     }
 
-    /// The names that a certificate vouches for. A SPIFFE ID stands alone, and a common name never counts as a URI:
-    /// an authority that checks URIs may let applicants choose their subject.
+    /// Returns the identities in a certificate. A SPIFFE ID excludes all others. A common name never counts as a URI,
+    /// because a CA that validates URIs may let applicants choose their subject.
     private static func identities(in certificate: PeerCertificate) -> [String] {
         if let spiffe = certificate.uris.first(where: { $0.utf8.starts(with: "spiffe://".utf8) }) { return [spiffe] }
         guard let commonName = certificate.commonName, commonName.utf8.firstRange(of: "://".utf8) == nil else {
@@ -146,7 +146,7 @@ package final class Authenticator: Sendable {
         return certificate.uris + [commonName]
     }
 
-    /// Lets somebody in by his certificate.
+    /// Authenticates a client certificate, and returns the role.
     package func authenticate(
         _ certificate: PeerCertificate?, from address: SocketAddress
     ) throws(CQLError) -> String {
@@ -169,9 +169,9 @@ package final class Authenticator: Sendable {
         return role.name
     }
 
-    // MARK: What else is asked
+    // MARK: Login restrictions
 
-    /// Why a role that has shown who it is may not log in; nil when it may.
+    /// Returns why an authenticated role may not log in, or nil if it may.
     package func refusal(of role: Role, from address: SocketAddress) -> CQLError? {
         if !role.canLogin { return .badCredentials(message: "\(role.name) is not permitted to log in") }
         if options.limitsDatacenters, !role.datacenters.isEmpty, !role.datacenters.contains(datacenter) {
@@ -183,13 +183,13 @@ package final class Authenticator: Sendable {
         return nil
     }
 
-    /// What somebody may do who has logged in; nil when there is no such role any more.
+    /// Returns the permissions of a logged-in role, or nil if the role no longer exists.
     package func actor(_ role: String) -> Actor? {
         let rules: AccessRules = self.rules
         return rules.roles[role] == nil ? nil : Actor(role, rules, isChecked: options.isChecked)
     }
 
-    /// - Parameter role: nil when there is none of the name: that may be a password in the wrong place.
+    /// - Parameter role: nil for an unknown name, which is not logged because it may be a misplaced password.
     private func tell(_ refusal: CQLError, _ role: String?, _ address: SocketAddress) {
         guard let suppressed = attempts.withLock({ $0.limiter.admits(host.time.monotonicNanoseconds) }) else { return }
         var reason = "incorrect username or password"
@@ -203,21 +203,21 @@ package final class Authenticator: Sendable {
     }
 }
 
-/// Passwords that were right, so that a driver with many connections costs one hash.
+/// A cache of verified passwords, so that a driver with many connections costs one bcrypt hash.
 ///
-/// What is kept of them is a digest with a secret of this process, and only in memory.
+/// It stores only a digest keyed with a per-process secret, and only in memory.
 struct CredentialMemory {
-    /// A password of a role.
+    /// Identifies a role and a password.
     struct Key: Hashable {
         let role: String
         fileprivate let digest: [UInt8]
-        /// What is kept of the role's password: with a new one the old one is forgotten.
+        /// The role's stored password hash. Including it invalidates the entry when the password changes.
         fileprivate let hash: String
     }
 
     private static let limit = 10_000
     private let secret: [UInt8]
-    /// For each role the last password that was right, and until when it is known.
+    /// The last verified password of each role, and when the entry expires.
     private var entries: [String: (key: Key, endNanoseconds: UInt64)] = [:]
 
     init(_ entropy: any Entropy) {
@@ -241,7 +241,7 @@ struct CredentialMemory {
     }
 }
 
-/// Who is trying to log in, and how often he was wrong.
+/// Tracks logins in progress and recent failures for each client address.
 struct LoginAttempts {
     private struct Address {
         var runningCount = 0
@@ -249,13 +249,13 @@ struct LoginAttempts {
         var lastFailureNanoseconds: UInt64 = 0
     }
 
-    /// Logins that are being checked: of one address, and of all.
+    /// The limits on concurrent password checks: per address, and in total.
     static let addressLimit = 32
     static let limit = 512
-    /// Some drivers wait for little more than half a second, and would tell of a server that does not answer.
+    /// Some drivers time out after little more than 500 ms, and would report an unresponsive server instead.
     private static let longestPause: Duration = .milliseconds(300)
     private static let firstPause: Duration = .milliseconds(100)
-    /// After so long an address begins anew.
+    /// An address's failure count resets after this long without a failure.
     private static let memoryNanoseconds: UInt64 = 900_000_000_000
 
     private var addresses: [[UInt8]: Address] = [:]
@@ -264,7 +264,7 @@ struct LoginAttempts {
     private(set) var failureCount = 0
     var limiter = LogLimiter()
 
-    /// Whether one more can be checked.
+    /// Reserves a slot for a password check. Returns false if a limit is reached.
     mutating func begin(_ address: [UInt8]) -> Bool {
         guard runningCount < LoginAttempts.limit else { return false }
         var own: Address = addresses[address] ?? Address()
@@ -279,7 +279,7 @@ struct LoginAttempts {
         if succeeded { successCount += 1 } else { failureCount += 1 }
     }
 
-    /// One has been checked.
+    /// Releases the slot of a finished check.
     mutating func leave(_ address: [UInt8]) {
         runningCount -= 1
         guard var own = addresses[address] else { return }
@@ -287,7 +287,7 @@ struct LoginAttempts {
         keep(own, address)
     }
 
-    /// Takes note of how a login has ended; returns how long whoever was wrong waits.
+    /// Records the outcome of a login, and returns how long to delay the response to a failure.
     mutating func end(_ address: [UInt8], succeeded: Bool, now: UInt64) -> Duration {
         count(succeeded: succeeded)
         var own: Address = addresses[address] ?? Address()

@@ -6,9 +6,10 @@ import Logging
 import Query
 import Synchronization
 
-/// Makes the first superuser, so that somebody can log in; and makes one again for those who are locked out.
+/// Creates the initial superuser, or resets a superuser when operators are locked out.
 ///
-/// Its password comes from the configuration, or is made up and written to a file that the node's owner alone can read.
+/// The password comes from the configuration, or is generated and written to a file that only the node's owner can
+/// read.
 struct FirstRole {
     private static let name = "cassandra"
     private static let fileName = "initial-password"
@@ -19,13 +20,13 @@ struct FirstRole {
     let host: Host
     let log: Logger
 
-    /// The role that is to be made a superuser whatever it was; nil for none.
+    /// The role to reset to a superuser, whatever its current state; nil if none is configured.
     private var reset: String? {
         let name: String = configuration.text("reset_superuser")
         return name.isEmpty ? nil : name
     }
 
-    /// Does what has to be done, and goes on with it in the background while the cluster cannot decide it.
+    /// Creates or resets the role if needed. Retries in the background while the cluster cannot commit the change.
     func begin() async throws {
         guard try !configuration.access().methods.isEmpty else { return }
         if try await attempt(isFirst: true) { return }
@@ -42,9 +43,9 @@ struct FirstRole {
         }
     }
 
-    /// Whether nothing is left to be done.
+    /// Returns true if no further attempt is needed.
     ///
-    /// - Throws: when the configuration is wrong.
+    /// - Throws: if the configuration is invalid.
     private func attempt(isFirst: Bool) async throws -> Bool {
         guard let current = metadata.current else { return false }
         if reset == nil, !current.access.roles.isEmpty { return true }
@@ -59,7 +60,7 @@ struct FirstRole {
         }
         let path: String = configuration.dataDirectory + "/" + FirstRole.fileName
         let given: String? = try await configuredPassword()
-        // Whoever can read the file before there is the role has nothing; the other way round a password could be lost.
+        // Write the file first: it is harmless without the role, whereas the reverse order could lose the password.
         let password: String
         if let given { password = given } else { password = try await generatedPassword(in: path) }
         do {
@@ -75,7 +76,7 @@ struct FirstRole {
         }
     }
 
-    /// Where clients show certificates alone, a superuser whom no certificate names could never log in.
+    /// With certificate authentication only, a superuser without a bound identity could never log in.
     private func checkIdentity() throws(ConfigurationError) {
         guard reset == nil, configuration.text("initial_identity").isEmpty,
             try configuration.access().methods == [.certificate]
@@ -85,7 +86,7 @@ struct FirstRole {
                 + "initial superuser's certificate.")
     }
 
-    /// Has the role decided; false when there are roles by now, and none is to be made anew.
+    /// Commits the role. Returns false if other roles were created in the meantime and no reset is requested.
     private func make(_ password: String) async throws -> Bool {
         let bytes: [UInt8] = Array(password.utf8)
         let hash: String
@@ -113,7 +114,7 @@ struct FirstRole {
         else {
             return false
         }
-        // An attempt before, of which nobody knew what came of it, may have made the role with another hash of it.
+        // An earlier attempt with an unknown outcome may have stored a different hash of the same password.
         return await PasswordHash.matches(bytes, known, by: hashing)
     }
 
@@ -143,9 +144,9 @@ struct FirstRole {
         return String(line)
     }
 
-    /// The password in the file, or a new one that is in it from now on.
+    /// Returns the password in the file, or generates one and writes it there.
     ///
-    /// What is there stays: an attempt before may have made the role, and nobody would know its password any more.
+    /// An existing password is reused: an earlier attempt may have created the role with it.
     private func generatedPassword(in path: String) async throws -> String {
         if try await host.disk.kind(of: path) != nil {
             let bytes: [UInt8] = try await SettingFile(FirstRole.fileName, path).read(host)

@@ -2,7 +2,7 @@ import DataModel
 import Environment
 import Query
 
-/// Brings a node to each value of the rules: those who have logged in, and those who do.
+/// Applies each new version of the access rules to existing sessions and to new logins.
 final class NodeAccess: Sendable {
     let authenticator: Authenticator
     private let statements: [StatementService]
@@ -19,7 +19,7 @@ final class NodeAccess: Sendable {
         self.loops = host.loops
     }
 
-    /// Returns when no request goes by the rules before any more, but for those that had begun.
+    /// Returns once the old rules apply only to requests that are already running.
     func follow(_ rules: AccessRules) async {
         authenticator.take(rules)
         #if PLANTS
@@ -33,7 +33,7 @@ final class NodeAccess: Sendable {
         for (shard, loop) in loops.enumerated() { await loop.value { self.followRules(on: shard) } }
     }
 
-    /// Ends the sessions of those who may not log in any more, and has all others go by the new rules.
+    /// Closes the sessions of roles that may no longer log in, and applies the new rules to the rest.
     private func followRules(on shard: Int) {
         #if PLANTS
         if Plant.isOn(.keepOldRights) { return }

@@ -4,7 +4,7 @@ import Logging
 import Query
 
 extension NodeStart {
-    /// Tells statements whom to ask for what they show and change of the node.
+    /// Gives statements access to the node's clients, access rules, role changes and tombstone log.
     func connect(
         _ context: NodeContext, _ sessions: [any ClientSessions], _ authenticator: Authenticator,
         _ metadata: MetadataLog,
@@ -18,7 +18,7 @@ extension NodeStart {
         context.noteTombstones = { tombstones.note($0) }
     }
 
-    /// Sees to it that somebody can log in, and says what others can do without.
+    /// Creates the initial superuser if needed, and warns about ports that allow unauthenticated access.
     func beginAccess(_ parts: Node.Parts) async throws {
         try await FirstRole(
             configuration: configuration, metadata: parts.metadata, host: host, log: logs.logger("access")

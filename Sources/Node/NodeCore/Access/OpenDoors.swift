@@ -1,18 +1,18 @@
 import Cluster
 package import Environment
 
-/// What others can do to a node without showing who they are.
+/// The ways in which a node's ports are open to unauthenticated access or eavesdropping.
 package struct OpenDoors {
     package enum Door: String, CaseIterable {
-        /// Whoever reaches the port for clients can use the data.
+        /// Anyone who can reach the client port can access the data.
         case clients
-        /// Whoever is on the way can read the passwords of clients.
+        /// Anyone on the network path can read client passwords.
         case passwords
-        /// Whoever reaches the port for nodes can pass for one.
+        /// Anyone who can reach the internode port can impersonate a node.
         case nodes
     }
 
-    /// For each door that is open a sentence.
+    /// A warning message for each exposure found.
     package private(set) var reasons: [Door: String] = [:]
 
     init(_ configuration: NodeConfiguration, clients: SocketAddress, nodes: SocketAddress?) {
@@ -40,12 +40,11 @@ package struct OpenDoors {
         }
     }
 
-    /// In the order of the doors.
+    /// The messages, in the declaration order of `Door`.
     package var sentences: [String] { Door.allCases.compactMap { reasons[$0] } }
 }
 
 extension SocketAddress {
-    /// Whether only this machine reaches it.
     package var isLoopback: Bool {
         host.count == 4 ? host[0] == 127 : host.dropLast().allSatisfy { $0 == 0 } && host.last == 1
     }

@@ -5,28 +5,28 @@ package import Environment
 package import Logging
 package import Primitives
 
-/// One thing that somebody has done, or has tried to do.
+/// An audit log record of one attempted or completed operation.
 package struct AuditEntry: Sendable {
     package static let anonymous = "anonymous"
 
-    /// Since 1970.
+    /// Since the Unix epoch.
     package var microseconds: Int64
     package var kind: AuditKind
     package var user: String
-    /// Where the request came from; nil when that is not known.
+    /// The client's address, if known.
     package var source: SocketAddress?
-    /// What the statements of a batch have in common.
+    /// The ID shared by the statements of a batch.
     package var batch: UUID?
     package var keyspace: String?
     var scope: String?
-    /// The statement as it came.
+    /// The statement text as received.
     package var operation: String
-    /// What went wrong.
+    /// The error message, if the operation failed.
     package var reason: String?
 
-    /// Its members by name, in the order in which they are written.
+    /// Returns the fields in output order.
     ///
-    /// - Parameter host: the node, by its address for other nodes.
+    /// - Parameter host: the node's internode address.
     private func members(host: String) -> [(name: String, value: JSONValue)] {
         var members: [(name: String, value: JSONValue)] = [
             ("type", .string(kind.rawValue)), ("category", .string(kind.category.rawValue)), ("user", .string(user)),
@@ -44,19 +44,19 @@ package struct AuditEntry: Sendable {
     }
 
     private var shownOperation: String {
-        // What has read or written rows is no definition of a role: most entries need no closer look.
+        // Queries and DML do not define roles, so most entries need no scan for secrets.
         if kind.category == .query || kind.category == .dml { return operation }
         return [StatementSecrets.hidden(operation), reason ?? ""].filter { !$0.isEmpty }.joined(separator: "; ")
     }
 
-    /// An object of JSON and a line feed.
+    /// Encodes the entry as a JSON object followed by a line feed.
     func line(host: String) -> [UInt8] {
         let time = JSONValue.Member(name: "timestamp", value: .string(TimestampText.text(microseconds / 1_000)))
         let rest = members(host: host).map { JSONValue.Member(name: $0.name, value: $0.value) }
         return Array((JSONValue.object([time] + rest).compactText + "\n").utf8)
     }
 
-    /// The same for the log of the node, whose lines have a time of their own.
+    /// Returns the fields as metadata for the node's log, which adds its own timestamp.
     package func metadata(host: String) -> Logger.Metadata {
         var metadata: Logger.Metadata = [:]
         for member in members(host: host) { metadata["audit.\(member.name)"] = "\(member.value.plainText)" }

@@ -1,12 +1,12 @@
 import DataModel
 import Environment
 
-/// The files of the audit log: one for each cycle and start, more where one gets too large. The oldest go when all of them
-/// together are larger than they may be.
+/// The audit log's files. A new file starts with each roll cycle, at each restart and when a file gets too large. The
+/// oldest files are deleted when the total size exceeds the limit.
 ///
 ///     audit-2026-01-31T1200-000001.log
 ///
-/// `Sendable` is unchecked because whoever writes does so on loop 0, one piece of work after the other.
+/// `Sendable` is unchecked because all access happens on loop 0, one task at a time.
 final class AuditFiles: @unchecked Sendable {
     private struct Current {
         let file: any DiskFile
@@ -19,10 +19,10 @@ final class AuditFiles: @unchecked Sendable {
     private let directory: String
     private let cycle: AuditCycle
     private let byteLimit: Int
-    /// How large one file gets: a part of the whole, so that what goes is never most of it.
+    /// The size limit of one file: a fraction of the total, so that deleting a file never removes most of the log.
     private let oneFileByteLimit: Int
     private var current: Current?
-    /// Those of before, oldest first; nil until the folder has been looked at.
+    /// The closed files, oldest first; nil until the directory has been listed.
     private var past: [(name: String, byteCount: Int)]?
 
     private static let start = "audit-"
@@ -37,7 +37,7 @@ final class AuditFiles: @unchecked Sendable {
         self.oneFileByteLimit = min(AuditFiles.largestFileByteCount, options.fileByteLimit / 8)
     }
 
-    /// Makes the folder, and learns what is in it.
+    /// Creates the directory and lists the existing files.
     func open() async throws(DiskError) {
         try await disk.createDirectory(directory)
         var found: [(name: String, byteCount: Int)] = []
@@ -48,7 +48,7 @@ final class AuditFiles: @unchecked Sendable {
         past = found
     }
 
-    /// Writes whole lines. After a failure the same lines may be given again: they are written over what is there of them.
+    /// Appends complete lines. A failed call may be retried with the same lines: they overwrite the partial write.
     func append(_ lines: [UInt8], at microseconds: Int64) async throws(DiskError) {
         let start: Int64 = cycle.start(of: microseconds)
         if let current {
@@ -60,7 +60,7 @@ final class AuditFiles: @unchecked Sendable {
         do throws(DiskError) {
             try await current.file.write(lines, at: current.byteCount)
         } catch {
-            // A file that somebody has closed or removed is not tried again.
+            // Do not reuse a file that was closed or removed.
             if case .closed = error { self.current = nil }
             throw error
         }
@@ -68,12 +68,12 @@ final class AuditFiles: @unchecked Sendable {
         await removeOldest()
     }
 
-    /// Makes durable what has been written, and begins a new file with the next line.
+    /// Syncs and closes the current file. The next line starts a new file.
     func close() async {
         guard let current else { return }
         self.current = nil
         past?.append((current.name, current.byteCount))
-        // What the system has not written by itself by now it will still write, unless the machine fails.
+        // If the sync fails, the OS still writes the data back later, unless the machine crashes.
         try? await current.file.sync()
         await current.file.close()
     }
@@ -94,7 +94,7 @@ final class AuditFiles: @unchecked Sendable {
         do throws(DiskError) {
             file = try await disk.open(path(name), .createSecret)
         } catch {
-            // The folder is looked at again: it may have been removed, or have files that others made.
+            // List the directory again: it may have been removed, or another process may have added files.
             past = nil
             throw error
         }
@@ -109,7 +109,7 @@ final class AuditFiles: @unchecked Sendable {
             do throws(DiskError) {
                 try await disk.remove(path(oldest.name))
             } catch {
-                // It is tried again with the next line, unless it is gone already.
+                // Retry on the next append, unless the file is already gone.
                 guard case .notFound = error else { break }
             }
             byteCount -= oldest.byteCount

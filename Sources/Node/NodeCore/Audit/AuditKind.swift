@@ -1,4 +1,4 @@
-/// What entries of the audit log are chosen by, in Cassandra's words.
+/// The categories by which audit entries are filtered, named as in Cassandra.
 enum AuditCategory: String, CaseIterable, Sendable {
     case query = "QUERY"
     case dml = "DML"
@@ -8,14 +8,14 @@ enum AuditCategory: String, CaseIterable, Sendable {
     case auth = "AUTH"
     case error = "ERROR"
     case prepare = "PREPARE"
-    /// Changes through the admin port, which is here what JMX is there.
+    /// Changes made through the admin port, which is the equivalent of Cassandra's JMX.
     case jmx = "JMX"
 }
 
-/// What an entry of the audit log is about, in Cassandra's words.
+/// The type of an audit entry, named as in Cassandra.
 package enum AuditKind: String, CaseIterable, Sendable {
     case select = "SELECT"
-    /// INSERT too.
+    /// Also covers INSERT.
     case update = "UPDATE"
     case delete = "DELETE"
     case batch = "BATCH"
@@ -63,7 +63,7 @@ package enum AuditKind: String, CaseIterable, Sendable {
     case cancelBackupJob = "CANCEL_BACKUP_JOB"
     case createBackupSchedule = "CREATE_BACKUP_SCHEDULE"
     case dropBackupSchedule = "DROP_BACKUP_SCHEDULE"
-    /// Jobs and schedules too.
+    /// Also covers listing jobs and schedules.
     case listBackups = "LIST_BACKUPS"
 
     case useKeyspace = "USE_KEYSPACE"

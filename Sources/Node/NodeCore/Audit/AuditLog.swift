@@ -5,12 +5,12 @@ import Logging
 import Primitives
 import Query
 
-/// Who has done what on this node, for those who must be able to say so later.
+/// Records who did what on this node.
 ///
 ///     session ─▶ entry ─▶ filter ─▶ queue ─▶ file
 ///                                └▶ the node's log
 ///
-/// One of these has the same options as long as it lives; `AuditSwitch` gives the shards another one when they change.
+/// The options of an instance are fixed. When they change, `AuditSwitch` gives the shards a new instance.
 package final class AuditLog: Sendable {
     private enum Place {
         case files(AuditQueue)
@@ -23,8 +23,8 @@ package final class AuditLog: Sendable {
     private let node: String
     private let host: Host
 
-    /// - Parameter node: how the node is called in the entries.
-    /// - Throws: when the folder cannot be made or read.
+    /// - Parameter node: the name of this node in the entries.
+    /// - Throws: if the directory cannot be created or read.
     init(_ options: AuditOptions, node: String, on host: Host, _ logs: NodeLog) async throws(DiskError) {
         self.options = options
         self.node = node
@@ -35,7 +35,7 @@ package final class AuditLog: Sendable {
             try await files.open()
             place = .files(AuditQueue(options, files, on: host, logs.logger("audit")))
         case .nodeLog:
-            // It is written whatever `log_level` says.
+            // Entries are written regardless of `log_level`.
             var log: Logger = logs.logger("audit")
             log.logLevel = .info
             place = .log(log)
@@ -43,7 +43,7 @@ package final class AuditLog: Sendable {
         }
     }
 
-    /// Whether all requests go the general way, where they are noted.
+    /// Whether all requests must take the general path, where they are audited.
     package var wantsRequests: Bool {
         if case .nowhere = place { return false }
         return options.filter.admitsRequests
@@ -60,7 +60,7 @@ package final class AuditLog: Sendable {
 
     // MARK: Requests
 
-    /// Notes a request of the general path that has ended, before its client is answered.
+    /// Records a finished request on the general path, before the response is sent.
     func note(
         _ request: RunningRequest, _ failure: CQLError?, role: String?, keyspace: String?
     ) async {
@@ -92,9 +92,9 @@ package final class AuditLog: Sendable {
 
     // MARK: Logins and operators
 
-    /// Notes that somebody has logged in, or has not been let in.
+    /// Records a successful or failed login.
     ///
-    /// - Parameter reason: why not.
+    /// - Parameter reason: why the login failed.
     package func noteLogin(role: String, address: SocketAddress?, succeeded: Bool, reason: String? = nil) {
         var entry: AuditEntry = makeEntry(
             succeeded ? .loginSuccess : .loginError, role, address, succeeded ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE")
@@ -102,8 +102,7 @@ package final class AuditLog: Sendable {
         writeAtOnce(entry)
     }
 
-    /// Notes that somebody has tried what they may not do. Requests that fail with the code 0x2100 are noted by
-    /// themselves.
+    /// Records an unauthorized attempt. Requests that fail with error code 0x2100 are recorded automatically.
     package func noteUnauthorizedAttempt(
         role: String?, address: SocketAddress?, keyspace: String? = nil, scope: String? = nil, operation: String
     ) {
@@ -113,8 +112,7 @@ package final class AuditLog: Sendable {
         writeAtOnce(entry)
     }
 
-    /// Notes what somebody has the node do through the admin port, before it is done: it may be that nothing is to be
-    /// audited any more.
+    /// Records a change requested through the admin port. Call it first, because the change may disable auditing.
     package func noteChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         let parameters: String = BackupParameter.redactedQuery(of: request).map { "\($0.name)=\($0.value)" }.joined(
             separator: "&")
@@ -147,7 +145,7 @@ package final class AuditLog: Sendable {
 }
 
 extension AuditEntry {
-    /// Makes it one of a request that has failed, and says why.
+    /// Marks the entry as a failed request and records the reason.
     fileprivate mutating func fail(_ failure: CQLError, _ statement: AuditedStatement) {
         kind =
             switch failure {

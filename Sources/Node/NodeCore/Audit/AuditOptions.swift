@@ -1,4 +1,4 @@
-/// What is audited and where it is written: the keys of `audit_logging_options`, checked.
+/// The validated `audit_logging_options`: what is audited and where it is written.
 package struct AuditOptions: Sendable, Equatable {
     package enum Place: Sendable {
         case files, nodeLog, nowhere
@@ -9,15 +9,15 @@ package struct AuditOptions: Sendable, Equatable {
     package let filter: AuditFilter
     package let directory: String
     let cycle: AuditCycle
-    /// Whether requests wait when the queue is full; without that their entries are dropped.
+    /// Whether requests block when the queue is full. Otherwise their entries are dropped.
     let waitsForRoom: Bool
     let queueByteLimit: Int
-    /// Of all files together.
+    /// The limit on the total size of all files.
     let fileByteLimit: Int
 
     private static let smallestFileByteLimit = 1 << 20
 
-    /// - Throws: a sentence that names the key whose value is none.
+    /// - Throws: an error that names the key with an invalid value.
     package init(_ configuration: NodeConfiguration) throws(ConfigurationError) {
         func text(_ key: String) -> String { configuration.text(Settings.auditPrefix + key) }
         isEnabled = text("enabled") == "true"
@@ -47,13 +47,13 @@ package struct AuditOptions: Sendable, Equatable {
     }
 }
 
-/// How often a new file is begun.
+/// How often the audit log rolls over to a new file.
 enum AuditCycle: String, CaseIterable, Sendable {
     case minutely = "MINUTELY"
     case hourly = "HOURLY"
     case daily = "DAILY"
 
-    /// When the cycle of a time began, both in microseconds since 1970.
+    /// Returns the start of the cycle that contains a time, both in microseconds since the Unix epoch.
     func start(of microseconds: Int64) -> Int64 {
         let length: Int64 =
             switch self {
@@ -65,12 +65,12 @@ enum AuditCycle: String, CaseIterable, Sendable {
     }
 }
 
-/// Names that are wanted, all when none are named, and names that are not, which win.
+/// Include and exclude lists of names. An empty include list matches every name, and exclusion wins.
 struct NameFilter: Sendable, Equatable {
     let included: Set<String>
     let excluded: Set<String>
 
-    /// - Parameters: names with commas between.
+    /// Takes comma-separated lists of names.
     init(included: String = "", excluded: String = "") {
         self.included = NameFilter.names(included)
         self.excluded = NameFilter.names(excluded)
@@ -85,13 +85,13 @@ struct NameFilter: Sendable, Equatable {
     }
 }
 
-/// Which entries are written.
+/// Selects the entries that are written.
 package struct AuditFilter: Sendable, Equatable {
     private let keyspaces: NameFilter
     private let categories: NameFilter
     private let users: NameFilter
 
-    /// - Throws: a sentence that names a category that there is not: what is misspelled must not go missing.
+    /// - Throws: on an unknown category, so that a typo cannot silently drop entries.
     init(
         keyspaces: NameFilter = NameFilter(), categories: NameFilter = NameFilter(), users: NameFilter = NameFilter()
     ) throws(ConfigurationError) {
@@ -105,13 +105,13 @@ package struct AuditFilter: Sendable, Equatable {
         }
     }
 
-    /// What is in no keyspace, such as a login, is not chosen by keyspaces.
+    /// The keyspace filter does not apply to entries without a keyspace, such as logins.
     package func admits(_ entry: AuditEntry) -> Bool {
         categories.admits(entry.kind.category.rawValue) && users.admits(entry.user)
             && (entry.keyspace.map(keyspaces.admits) ?? true)
     }
 
-    /// Whether reads and writes are wanted, or requests that fail.
+    /// Whether reads, writes or failed requests are audited.
     var admitsRequests: Bool {
         [AuditCategory.query, .dml, .error].contains { categories.admits($0.rawValue) }
     }

@@ -2,20 +2,20 @@ import Environment
 import Logging
 import Synchronization
 
-/// The lines of the audit log on their way into its files: taken from all shards, written on loop 0, bounded in between.
+/// A bounded queue of audit log lines. All shards add to it, and loop 0 writes it to the files.
 final class AuditQueue: Sendable {
     private struct State {
         var lines: [[UInt8]] = []
-        /// Of the lines, and of those that are being written.
+        /// The size of the queued lines plus those being written.
         var byteCount = 0
         var isWriting = false
-        /// Whether what cannot be written now never will be.
+        /// Set on close. From then on, a failed write is not retried.
         var isEnding = false
         var droppedCount = 0
         var drops = LogLimiter()
-        /// Requests that wait for room.
+        /// Requests that wait for space.
         var waiting: [UnsafeContinuation<Void, Never>] = []
-        /// Whoever waits until everything is written.
+        /// Callers that wait for the queue to drain.
         var ending: [UnsafeContinuation<Void, Never>] = []
     }
 
@@ -26,7 +26,7 @@ final class AuditQueue: Sendable {
     private let byteLimit: Int
     private let waitsForRoom: Bool
 
-    /// Lines are written together up to this size.
+    /// Lines are batched into writes of about this size.
     private static let blockByteCount = 1 << 20
     private static let retryInterval: Duration = .seconds(1)
 
@@ -38,10 +38,10 @@ final class AuditQueue: Sendable {
         self.waitsForRoom = options.waitsForRoom
     }
 
-    /// Lines that were lost since there was no room for them, or no disk.
+    /// The number of lines lost because the queue was full or the disk failed.
     var droppedCount: Int { state.withLock { $0.droppedCount } }
 
-    /// Takes a line. Where there is no room it waits for some, or drops the line, as the options say.
+    /// Enqueues a line. If the queue is full, waits for space or drops the line, depending on the options.
     func add(_ line: [UInt8]) async {
         while !admits(line, upTo: byteLimit) {
             guard waitsForRoom else { return drop(1) }
@@ -56,7 +56,7 @@ final class AuditQueue: Sendable {
         }
     }
 
-    /// Takes a line of somebody who cannot wait: for these there is as much room again.
+    /// Enqueues a line for a caller that cannot wait. In blocking mode such lines may fill twice the limit.
     func addAtOnce(_ line: [UInt8]) {
         if !admits(line, upTo: waitsForRoom ? 2 * byteLimit : byteLimit) { drop(1) }
     }
@@ -100,7 +100,7 @@ final class AuditQueue: Sendable {
         }
     }
 
-    /// The lines that wait; nil when there are none, and then others begin to write.
+    /// Dequeues all lines. Returns nil if there are none; the next line added then starts a new writer.
     private func next() -> [[UInt8]]? {
         let (lines, ending): ([[UInt8]], [UnsafeContinuation<Void, Never>]) = state.withLock { state in
             let lines: [[UInt8]] = state.lines
@@ -114,7 +114,7 @@ final class AuditQueue: Sendable {
         return lines.isEmpty ? nil : lines
     }
 
-    /// Writes until the disk takes it; false when the log ends before that.
+    /// Retries the write until it succeeds. Returns false if the log is closed first.
     private func store(_ block: [UInt8]) async -> Bool {
         var hasFailed = false
         while true {
@@ -145,7 +145,7 @@ final class AuditQueue: Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// Writes what there is, and lets nobody wait any longer.
+    /// Wakes all blocked requests, writes the queued lines and closes the files.
     func close() async {
         let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
             state.isEnding = true

@@ -2,7 +2,7 @@ import Environment
 import Logging
 import Synchronization
 
-/// Turns the audit log on and off, and gives the one that there is to the statement services of all shards.
+/// Enables and disables audit logging, and distributes the current `AuditLog` to all shards.
 package final class AuditSwitch: Sendable {
     private let current = Mutex<AuditLog?>(nil)
     private let statements: [StatementService]
@@ -12,7 +12,7 @@ package final class AuditSwitch: Sendable {
     private let logs: NodeLog
     private let log: Logger
 
-    /// - Parameter address: where other nodes reach this one.
+    /// - Parameter address: this node's internode address.
     init(
         _ statements: [StatementService], _ sessions: [any ClientSessions], at address: SocketAddress, on host: Host,
         _ logs: NodeLog
@@ -25,12 +25,12 @@ package final class AuditSwitch: Sendable {
         self.log = logs.logger("audit")
     }
 
-    /// What is audited now; nil for nothing.
+    /// The current audit log; nil while auditing is disabled.
     package var audit: AuditLog? { current.withLock { $0 } }
 
-    /// Audits from now on what a configuration says.
+    /// Applies the audit options of a configuration.
     ///
-    /// - Throws: a sentence when the configuration cannot be carried out; then all is as it was.
+    /// - Throws: if the options cannot be applied. Nothing has changed in that case.
     package func take(_ configuration: NodeConfiguration) async throws {
         let options = try AuditOptions(configuration)
         guard options.isEnabled else {
@@ -53,7 +53,7 @@ package final class AuditSwitch: Sendable {
             ])
     }
 
-    /// Writes what there is; nothing is audited any more.
+    /// Writes the queued entries and disables auditing.
     package func close() async {
         await put(nil)
     }
@@ -63,7 +63,7 @@ package final class AuditSwitch: Sendable {
             defer { current = next }
             return current
         }
-        // Each takes what there is when its turn comes: of two changes at once the later one holds on all shards.
+        // Each shard reads the current value when it runs, so the later of two concurrent changes wins on all shards.
         for (loop, (service, shard)) in zip(host.loops, zip(statements, sessions)) {
             await loop.value { [self] in
                 service.audit = audit

@@ -1,12 +1,12 @@
 import CQL
 import Query
 
-/// What an entry of the audit log says of a statement beside its text.
+/// The type, keyspace and scope that an audit entry records for a statement.
 struct AuditedStatement: Equatable {
     let kind: AuditKind
-    /// Nil for what is in no keyspace, and for what is in several.
+    /// Nil if the statement concerns no keyspace, or several.
     var keyspace: String?
-    /// The name of what the statement is about, in its keyspace.
+    /// The name of the affected object within its keyspace.
     var scope: String?
 
     init(_ kind: AuditKind, _ keyspace: String? = nil, _ scope: String? = nil) {
@@ -37,7 +37,7 @@ struct AuditedStatement: Equatable {
         self.init(plan.kind == .delete ? .delete : .update, plan.table.keyspace, plan.table.name)
     }
 
-    /// - Parameter keyspace: that of the session.
+    /// - Parameter keyspace: the session's current keyspace.
     init(text: String, keyspace: String?) {
         guard let parsed = try? CQLParser.parse(text) else {
             self.init(.requestFailure, keyspace)

@@ -4,14 +4,14 @@ import DataModel
 package import Primitives
 package import Query
 
-/// Executes the backup statements of one client, for CQL and for the admin port. The caller has checked each plan
-/// against the same rights.
+/// Executes the backup statements of one client, for CQL and for the admin port. The caller has already authorized each
+/// plan for the same role.
 package struct BackupCommands: Sendable {
     private let service: BackupService
     private let actor: Actor?
     private var rights: BackupRights { BackupRights(actor) }
 
-    /// - Parameter actor: nil where clients do not log in.
+    /// - Parameter actor: nil if authentication is disabled.
     package init(_ service: BackupService, _ actor: Actor?) {
         self.service = service
         self.actor = actor

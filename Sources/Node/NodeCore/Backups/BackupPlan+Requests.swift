@@ -4,7 +4,7 @@ import DataModel
 import Primitives
 import Query
 
-/// Parses the values of a statement into what `BackupService` takes.
+/// Converts the values of a statement into requests for `BackupService`.
 extension BackupPlan {
     func request() throws -> BackupRequest {
         var request: BackupRequest
@@ -87,7 +87,7 @@ extension BackupScope {
         }
     }
 
-    /// As a statement has it.
+    /// The scope as a statement expresses it.
     var written: BackupStatement.Scope {
         switch self {
         case .cluster: .cluster

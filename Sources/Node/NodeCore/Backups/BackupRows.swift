@@ -110,7 +110,7 @@ package struct BackupRows: Sendable {
 
     private static func time(_ microseconds: Int64?) -> ViewValue? { microseconds.map { .timestamp($0 / 1_000) } }
 
-    /// In the largest unit that is exact.
+    /// Formats a duration in the largest unit that represents it exactly.
     private static func duration(_ microseconds: Int64) -> ViewValue {
         for unit in ["d", "h", "m", "s", "ms"] {
             guard let size = SettingText.duration("1" + unit), microseconds.isMultiple(of: size / 1_000) else {

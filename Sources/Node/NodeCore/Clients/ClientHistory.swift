@@ -1,4 +1,4 @@
-/// What clients have done on one shard.
+/// Statistics of client activity on one shard.
 package struct ClientHistory: Sendable {
     package struct Origin: Hashable, Sendable {
         package let version: UInt8
@@ -11,9 +11,8 @@ package struct ClientHistory: Sendable {
     }
 
     package var requestCount: Int64 = 0
-    /// Requests that are being worked on.
     package var inFlightCount = 0
-    /// Connections that are not read from, because they have too much under way.
+    /// Connections whose reads are paused because they have too much in flight.
     package var pausedCount = 0
     package var lastSeen: [Origin: Int64] = [:]
 

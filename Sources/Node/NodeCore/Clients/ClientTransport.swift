@@ -2,29 +2,29 @@ package import CQL
 package import Environment
 package import Query
 
-/// What carries the requests of clients to a node. The node starts it, tells it of changes and stops it.
+/// Carries client requests to a node. The node starts it, notifies it of changes and stops it.
 package protocol ClientTransport: Sendable {
-    /// Makes the transport of a node that is starting.
+    /// Creates the transport during node startup.
     typealias Factory = @Sendable (NodeConfiguration, Authenticator, Host, NodeLog) -> any ClientTransport
 
     /// One for each shard.
     var sessions: [any ClientSessions] { get }
 
-    /// Makes the listener, which is closed at first.
+    /// Creates the listener, initially closed.
     func makeListener(
         at address: SocketAddress, security: (any TransportSecurity)?, statements: [StatementService]
     ) -> any ClientListener
 }
 
-/// Accepts the connections of clients while it is open.
+/// Accepts client connections while it is open.
 package protocol ClientListener: Sendable {
-    /// Where it listens, or did last.
+    /// The address it listens on, or last listened on.
     var address: SocketAddress { get }
     var isOpen: Bool { get async }
 
-    /// Accepts clients. Does nothing when it is open.
+    /// Starts accepting clients. Does nothing if already open.
     func open() async throws(NetworkError)
-    /// Accepts no more clients; connections that exist stay.
+    /// Stops accepting clients. Existing connections stay open.
     func close() async
 }
 
@@ -36,14 +36,14 @@ package protocol ClientSessions: AnyObject, Sendable {
     /// How many sessions have requests in flight.
     var busyCount: Int { get }
 
-    /// The audit options or the slow request threshold of the shard's service have changed.
+    /// Picks up a change to the audit options or slow request threshold of the shard's service.
     func follow(_ statements: StatementService)
     /// Sends an event to the clients that registered for it.
     func tell(_ event: Event)
     /// Applies changed roles and permissions, and ends the sessions of roles that may no longer log in.
     func followRules()
     func forgetHistory()
-    /// Reads no more requests; those that have been read are answered.
+    /// Stops reading requests. Those already read still get a response.
     func pauseAll()
     func closeAll()
 }

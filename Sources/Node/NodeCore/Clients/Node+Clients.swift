@@ -2,10 +2,10 @@ import Environment
 import Query
 
 extension Node.Parts {
-    /// How long clients' requests that are under way are waited for.
+    /// How long to wait for in-flight client requests.
     private static let finishTimeout: Duration = .milliseconds(500)
 
-    /// Takes no more requests, waits for those that are under way, and ends all connections of clients.
+    /// Stops reading requests, waits for those in flight, and closes all client connections.
     package func letClientsFinish() async {
         onSessions { $0.pauseAll() }
         let deadline = Deadline(Node.Parts.finishTimeout, host.time)
@@ -25,7 +25,7 @@ extension Node.Parts {
         onSessions { $0.closeAll() }
     }
 
-    /// Takes note of requests that take as long as the setting `slow_query_log_timeout` says.
+    /// Starts recording requests that take at least `slow_query_log_timeout`.
     func keepSlowRequests(_ requests: SlowRequests, from configuration: NodeConfiguration) {
         let threshold: Duration = configuration.duration("slow_query_log_timeout")
         changeStatements { $0.keepSlow(requests, from: threshold) }

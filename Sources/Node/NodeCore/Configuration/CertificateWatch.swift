@@ -2,8 +2,7 @@ import DataModel
 import Environment
 import Logging
 
-/// Looks after the certificates of a node for as long as it runs: takes new files once a minute, and warns in the log before
-/// one ends.
+/// Reloads changed certificate files once a minute, and logs a warning before a certificate expires.
 struct CertificateWatch: Sendable {
     private let certificates: NodeCertificates
     private let host: Host
@@ -17,7 +16,7 @@ struct CertificateWatch: Sendable {
         self.log = log
     }
 
-    /// Nil for a node without certificates.
+    /// Starts the background task. Returns nil if the node has no certificates.
     func begin() -> (any BackgroundWork)? {
         if certificates.ends.isEmpty { return nil }
         return host.background.run("look at certificates", on: host.loops[0]) {
@@ -54,7 +53,7 @@ struct CertificateWatch: Sendable {
     }
 }
 
-/// Decides what is worth saying about certificates, and how often.
+/// Decides which certificate events to log, and how often.
 struct CertificateNews {
     enum Message: Equatable {
         case taken
@@ -63,16 +62,16 @@ struct CertificateNews {
         case hasEnded
     }
 
-    /// From how long before its end on a certificate is warned of, and how often.
+    /// How long before expiry the warnings start, and the interval between them, in seconds.
     static let warningSeconds: Int64 = 30 * 86_400
     static let warningInterval: Int64 = 86_400
 
-    /// How many times running the files of a port could not be used.
+    /// The number of consecutive failed reloads for each port.
     private var failures: [SecuredPort: Int] = [:]
-    /// Which end of a port was warned of last, and when.
+    /// The expiry time in each port's last warning, and when it was logged.
     private var warnings: [SecuredPort: (end: Int64, at: Int64)] = [:]
 
-    /// Files are written one after the other, and may not fit together in between: only what lasts is told, and once.
+    /// Files are replaced one by one and may briefly mismatch, so only a persistent failure is reported, and only once.
     mutating func changed(_ change: NodeCertificates.Change, of port: SecuredPort) -> Message? {
         guard case .unusable(let reason) = change else {
             failures[port] = nil
@@ -83,7 +82,7 @@ struct CertificateNews {
         return failures[port] == 2 ? .unusable(reason) : nil
     }
 
-    /// - Parameter now: in seconds since 1970.
+    /// - Parameter now: seconds since the Unix epoch.
     mutating func ends(_ end: NodeCertificates.End, at now: Int64) -> Message? {
         guard end.seconds - now < CertificateNews.warningSeconds else { return nil }
         if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateNews.warningInterval {

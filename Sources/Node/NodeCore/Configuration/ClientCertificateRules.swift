@@ -3,24 +3,23 @@ import Environment
 import Logging
 import Synchronization
 
-/// What certificates of clients have to be besides good, and what the log says of them:
-/// `client_encryption_options.max_certificate_validity_period` and `certificate_validity_warn_threshold`.
+/// Applies `client_encryption_options.max_certificate_validity_period` and `certificate_validity_warn_threshold` to
+/// client certificates that have passed verification.
 final class ClientCertificateRules: Sendable {
-    /// For how long a certificate may have been made, and from how long before its end on it is warned of; 0 for any and for
-    /// never. In seconds.
+    /// The maximum validity period, and how long before expiry to warn, in seconds. 0 disables either check.
     private let longestSeconds: Int64
     private let warningSeconds: Int64
     private let time: any TimeSource
     private let log: Logger
     private let told = Mutex(Told())
 
-    /// Whose certificates the log has named today.
+    /// The certificate names that have been logged today.
     private struct Told {
         var day: Int64 = 0
         var names: Set<String> = []
     }
 
-    /// No more names are in the log a day.
+    /// The maximum number of names logged per day.
     private static let nameLimit = 100
 
     init(_ configuration: NodeConfiguration, _ time: any TimeSource, _ log: Logger) {
@@ -31,14 +30,14 @@ final class ClientCertificateRules: Sendable {
         self.log = log
     }
 
-    /// Why a client with this certificate is not let in; nil when it is.
+    /// Returns why a client with this certificate is rejected, or nil if it is accepted.
     func objection(to certificate: PeerCertificate, from address: SocketAddress) -> SecurityFault? {
         let wholeSeconds: Int64 = certificate.endSeconds - certificate.beginSeconds
         if longestSeconds > 0, wholeSeconds > longestSeconds {
             tell("Rejected a client: the validity period of its certificate is too long", certificate, address)
             return .refusedPeer("its validity period exceeds max_certificate_validity_period")
         }
-        // One that is made for less than that is renewed by a program, again and again.
+        // Do not warn about certificates whose whole lifetime is below the threshold: they are renewed automatically.
         let leftSeconds: Int64 = certificate.endSeconds - time.wallMicroseconds / 1_000_000
         if leftSeconds < warningSeconds, wholeSeconds > warningSeconds {
             tell("A client certificate expires soon", certificate, address)

@@ -1,10 +1,10 @@
 import Primitives
 
-/// Settings from environment variables, as containers are given them.
+/// Reads settings from environment variables, as is usual in containers.
 ///
-/// `MARTLET_` and a setting's name in capitals, with `_` for every other character. The names that the official image of
-/// Cassandra knows are taken where `MARTLET_CASSANDRA_VARIABLES` is true, as it is in Martlet's image: elsewhere they
-/// belong to another program. An empty variable says nothing.
+/// A variable is `MARTLET_` plus the setting's name in uppercase, with `_` for every non-alphanumeric character. The
+/// variables of the official Cassandra image apply only if `MARTLET_CASSANDRA_VARIABLES` is true, as in Martlet's
+/// image: elsewhere they belong to another program. Empty variables are ignored.
 package struct EnvironmentSettings: Sendable {
     package typealias Variable = (name: String, value: String)
 
@@ -17,10 +17,10 @@ package struct EnvironmentSettings: Sendable {
         self.variables = variables.filter { !$0.value.isEmpty }.sorted { $0.name < $1.name }
     }
 
-    /// Sets what the variables name; those with `MARTLET_` win over those of Cassandra.
+    /// Applies the variables to a configuration. `MARTLET_` variables override Cassandra's.
     ///
-    /// - Returns: sentences on variables that are meant for the node and have no effect.
-    /// - Throws: a sentence for every value that is not understood.
+    /// - Returns: notices about variables that seem intended for the node but have no effect.
+    /// - Throws: an error with one message per invalid value.
     package func take(into configuration: inout NodeConfiguration) throws(ConfigurationError) -> [String] {
         var faults: [String] = []
         var notices: [String] = []
@@ -50,7 +50,7 @@ package struct EnvironmentSettings: Sendable {
         return notices
     }
 
-    /// The variable of a setting: `MARTLET_CLIENT_ENCRYPTION_OPTIONS_ENABLED` of `client_encryption_options.enabled`.
+    /// Maps `client_encryption_options.enabled` to `MARTLET_CLIENT_ENCRYPTION_OPTIONS_ENABLED`, for example.
     package static func variable(of setting: String) -> String {
         prefix + setting.uppercased().map { $0.isLetter || $0.isNumber ? String($0) : "_" }.joined()
     }
@@ -72,14 +72,14 @@ package struct EnvironmentSettings: Sendable {
         } catch { faults.append("The environment variable \(variable): \(error)") }
     }
 
-    // MARK: The official image of Cassandra
+    // MARK: The official Cassandra image
 
     private static let cassandraNames: [(name: String, settings: [String])] = [
         ("CASSANDRA_CLUSTER_NAME", ["cluster_name"]), ("CASSANDRA_SEEDS", ["seeds"]),
         ("CASSANDRA_DC", ["data_center"]), ("CASSANDRA_RACK", ["rack"]),
         ("CASSANDRA_NUM_TOKENS", ["num_tokens"]), ("CASSANDRA_LISTEN_ADDRESS", ["listen_address"]),
         ("CASSANDRA_RPC_ADDRESS", ["rpc_address"]),
-        // There the address for other nodes is that for clients too, unless they have one of their own.
+        // In that image the internode address is also the client address, unless the latter is set separately.
         ("CASSANDRA_BROADCAST_ADDRESS", ["broadcast_address", "broadcast_rpc_address"]),
         ("CASSANDRA_BROADCAST_RPC_ADDRESS", ["broadcast_rpc_address"]),
     ]

@@ -2,18 +2,18 @@ package import Environment
 import Primitives
 import Synchronization
 
-/// A port of a node that can show a certificate.
+/// A port of a node that can present a certificate.
 package enum SecuredPort: String, Sendable {
     case clients, nodes, admin
 }
 
-/// What protects the ports of a node, to be read anew while the node runs: certificates end, nodes should not have to.
+/// The TLS certificates of a node's ports. They are reloadable, so that renewing one needs no restart.
 package final class NodeCertificates: Sendable {
-    /// The files of a port as they have been read, and what can be made of them.
+    /// The TLS files of a port as read from disk, ready to be turned into TLS contexts.
     package struct Files: Sendable {
-        /// Changes when one of them does. The contents themselves are not kept: one of them is a key.
+        /// Changes when any file changes. The contents are not kept, because they include a private key.
         fileprivate let digest: [UInt8]
-        /// Makes ready what protects the port, always as many; throws a sentence about what cannot be used.
+        /// Builds the port's TLS contexts, the same number each time. Throws if the files are unusable.
         fileprivate let prepare: @Sendable () async throws -> [any TransportSecurity]
 
         init(contents: [[UInt8]], prepare: @escaping @Sendable () async throws -> [any TransportSecurity]) {
@@ -24,21 +24,21 @@ package final class NodeCertificates: Sendable {
 
     package typealias Reading = @Sendable () async throws -> Files
 
-    /// When the certificate of a port ends.
+    /// The expiry of a port's certificate.
     package struct End: Equatable, Sendable {
         package let port: SecuredPort
-        /// The setting that names its file.
+        /// The setting that names the certificate file.
         let setting: String
-        /// Since 1970.
+        /// Since the Unix epoch.
         package let seconds: Int64
     }
 
-    /// What has become of the files of a port since they were used last.
+    /// The result of checking a port's files for changes.
     enum Change: Sendable {
         case none
-        /// They are in use now.
+        /// The files changed and are now in use.
         case taken
-        /// What was in use stays so; a sentence says why.
+        /// The new files are unusable for the given reason, so the old ones stay in use.
         case unusable(String)
     }
 
@@ -49,7 +49,7 @@ package final class NodeCertificates: Sendable {
         let read: Reading
         var digest: [UInt8]
 
-        /// For connections to come; those that are up stay as they are.
+        /// Applies to new connections only.
         mutating func take(_ files: Files, _ renewed: [any TransportSecurity]) {
             for (security, other) in zip(securities, renewed) { security.replace(with: other) }
             digest = files.digest
@@ -60,7 +60,7 @@ package final class NodeCertificates: Sendable {
 
     package init() {}
 
-    /// Reads files for the first time, and remembers how.
+    /// Loads a port's files for the first time, and keeps `read` for later reloads.
     package func first(
         _ port: SecuredPort, _ setting: String, _ read: @escaping Reading
     ) async throws -> [any TransportSecurity] {
@@ -71,10 +71,10 @@ package final class NodeCertificates: Sendable {
         return securities
     }
 
-    /// Reads all files again.
+    /// Reloads the files of all ports.
     ///
-    /// - Returns: whether there are any.
-    /// - Throws: a sentence about what cannot be used; then nothing has changed.
+    /// - Returns: whether any port uses TLS.
+    /// - Throws: if any file is unusable. Nothing has changed in that case.
     package func reload() async throws -> Bool {
         let known: [Port] = ports.withLock { $0 }
         var renewed: [(files: Files, securities: [any TransportSecurity])] = []
@@ -82,14 +82,14 @@ package final class NodeCertificates: Sendable {
             let files: Files = try await port.read()
             renewed.append((files, try await files.prepare()))
         }
-        // Ports are never taken away, and new ones come behind the others.
+        // Ports are only ever appended, so the indexes are still valid.
         ports.withLock { ports in
             for (index, new) in renewed.enumerated() { ports[index].take(new.files, new.securities) }
         }
         return !known.isEmpty
     }
 
-    /// Looks whether files have changed, and takes those that have and can be used, each port by itself.
+    /// Reloads the files that have changed and are usable, independently for each port.
     func look() async -> [(end: End, change: Change)] {
         var found: [(end: End, change: Change)] = []
         for (index, port) in ports.withLock({ $0 }).enumerated() {
@@ -108,7 +108,7 @@ package final class NodeCertificates: Sendable {
         return found
     }
 
-    /// When the certificates that are in use end.
+    /// The expiry times of the certificates in use.
     package var ends: [End] { ports.withLock { $0 }.compactMap(NodeCertificates.end) }
 
     private static func end(of port: Port) -> End? {

@@ -4,7 +4,7 @@ package import Cluster
 package import Coordination
 package import Environment
 
-/// What a node is told about the others.
+/// The settings for communication with other nodes.
 extension NodeConfiguration {
     package var messages: MessageSettings {
         var settings = MessageSettings()
@@ -58,7 +58,7 @@ extension NodeConfiguration {
     }
 }
 
-/// From texts in the configuration to addresses.
+/// Parses and resolves the addresses in the configuration.
 package enum NodeAddresses {
     package static func resolve(_ text: String, _ port: Int, _ host: Host) async throws -> SocketAddress {
         let found = try await host.network.resolve(text, port: UInt16(clamping: port))
@@ -68,9 +68,9 @@ package enum NodeAddresses {
         return first
     }
 
-    /// Where others reach what listens at `address`.
+    /// Returns the address to advertise for a listener bound to `address`.
     ///
-    /// - Parameter broadcast: what the configuration says of it; empty when it says nothing.
+    /// - Parameter broadcast: the configured broadcast address; empty if not set.
     static func reachable(
         _ address: SocketAddress, _ broadcast: String, setting: String, _ host: Host
     ) async throws -> SocketAddress {
@@ -85,7 +85,7 @@ package enum NodeAddresses {
 
     typealias SeedEntry = (name: String, port: Int)
 
-    /// The entries of the setting `seeds`: names or addresses with commas between, each with a port or without.
+    /// Parses the setting `seeds`: comma-separated host names or addresses, each with an optional port.
     static func seeds(_ text: String, standardPort: Int) throws(ConfigurationError) -> [SeedEntry] {
         var seeds: [SeedEntry] = []
         for entry in text.split(separator: ",") {
@@ -95,7 +95,7 @@ package enum NodeAddresses {
         return seeds
     }
 
-    /// `name`, `name:port`, `[IPv6]:port`, or an IPv6 address alone.
+    /// Parses `name`, `name:port`, `[IPv6]:port` or a bare IPv6 address.
     private static func place(_ text: String, _ standardPort: Int) throws(ConfigurationError) -> SeedEntry {
         let refusal = ConfigurationError("Invalid entry \"\(text)\" for setting seeds: expected host or host:port.")
         if text.hasPrefix("[") {

@@ -1,7 +1,7 @@
 package import Query
 
 extension NodeConfiguration {
-    /// - Throws: a sentence when a list has an unknown value, or thresholds contradict each other.
+    /// - Throws: if a list has an unknown value, or thresholds contradict each other.
     package func guardrails() throws(ConfigurationError) -> GuardrailSettings {
         var settings: GuardrailSettings = GuardrailSettings()
         for guardrail in ThresholdGuardrail.allCases {

@@ -3,19 +3,19 @@ package import Cluster
 package import Query
 package import Storage
 
-/// What a node is told at its start: every setting, checked.
+/// The validated values of all of a node's settings.
 package struct NodeConfiguration: Sendable {
     private var values: [String: String] = [:]
-    /// The newest formats that the node knows. Less than all only where a node of an earlier release is simulated.
+    /// The newest format version that the node supports. Lower than `.newest` only to simulate an earlier release.
     package var formats: Formats = .newest
 
     package init() {
         for setting in Settings.all { values[setting.name] = setting.standard }
     }
 
-    /// Takes a value, from the file or the command line.
+    /// Sets a value from the configuration file or the command line.
     ///
-    /// - Throws: a sentence that names the nearest known key when there is no such key, or the wanted form.
+    /// - Throws: an error that suggests the nearest key for an unknown one, or states the expected format of the value.
     package mutating func set(_ given: String, _ text: String) throws(ConfigurationError) {
         let name: String = Settings.current(given)
         guard let setting = Settings.named(name) else {
@@ -32,7 +32,7 @@ package struct NodeConfiguration: Sendable {
         values[name] = try Settings.classNames(name, value)
     }
 
-    /// How new tables are compacted that do not say it.
+    /// The compaction strategy of new tables that do not specify one.
     package var defaultCompaction: DefaultCompaction {
         get throws(ConfigurationError) { try NodeConfiguration.compaction(text("default_compaction")) }
     }
@@ -47,9 +47,9 @@ package struct NodeConfiguration: Sendable {
         }
     }
 
-    /// Takes several values, as a list of the file has them.
+    /// Sets a value from a YAML list.
     ///
-    /// - Throws: a sentence when the setting takes one.
+    /// - Throws: if the list has several values and the setting accepts only one.
     package mutating func set(_ name: String, list: [String]) throws(ConfigurationError) {
         if list.count > 1, Settings.named(name) != nil, !Settings.takingSeveral.contains(name) {
             let given: String = list.joined(separator: ", ")
@@ -63,7 +63,7 @@ package struct NodeConfiguration: Sendable {
     package func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
     package func boolean(_ name: String) -> Bool { text(name) == "true" }
     package func byteCount(_ name: String) -> Int { Int(clamping: SettingText.size(text(name)) ?? 0) }
-    /// Bytes a second.
+    /// In bytes per second.
     package func rate(_ name: String) -> Int { Int(clamping: SettingText.rate(text(name)) ?? 0) }
     package func milliseconds(_ name: String) -> Int {
         Int(clamping: (SettingText.duration(text(name)) ?? 0) / 1_000_000)
@@ -73,7 +73,7 @@ package struct NodeConfiguration: Sendable {
         .nanoseconds(SettingText.duration(text(name)) ?? 0)
     }
 
-    /// All settings with their values, as `system_views.settings` shows them: without passwords.
+    /// All settings and their values for `system_views.settings`, with secrets masked.
     package var shown: [String: String] {
         var shown: [String: String] = values
         for (name, value) in values where Settings.isSecret(name, value: value) { shown[name] = "*******" }
@@ -136,7 +136,7 @@ package struct NodeConfiguration: Sendable {
         return limits
     }
 
-    /// - Throws: a sentence that names the part of `log_level_overrides` that is not understood.
+    /// - Throws: an error that names the invalid part of `log_level_overrides`.
     package func logLevels() throws(ConfigurationError) -> LogLevels {
         try LogLevels(usual: text("log_level"), overrides: text("log_level_overrides"))
     }

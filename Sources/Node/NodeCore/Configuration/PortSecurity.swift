@@ -3,14 +3,14 @@ package import DataModel
 package import Environment
 package import Logging
 
-/// Makes ready what protects a port, from the files that settings name; and says what is wrong with them in a sentence.
+/// Builds the TLS context of each port from the configured files, and reports problems as configuration errors.
 package struct PortSecurity {
     private let configuration: NodeConfiguration
     private let host: Host
     private let log: Logger
     private let certificates: NodeCertificates
 
-    /// - Parameter certificates: remembers what is read, so that it can be read again.
+    /// - Parameter certificates: registers the files, so that they can be reloaded.
     package init(_ configuration: NodeConfiguration, _ host: Host, _ log: Logger, _ certificates: NodeCertificates) {
         self.configuration = configuration
         self.host = host
@@ -18,7 +18,7 @@ package struct PortSecurity {
         self.certificates = certificates
     }
 
-    /// What protects the admin port; nil for nothing.
+    /// Returns the TLS context of the admin port, or nil if it is unencrypted.
     package func admin() async throws -> (any TransportSecurity)? {
         let names = Names.admin
         if configuration.text(names.certificate).isEmpty, configuration.text(names.key).isEmpty { return nil }
@@ -28,7 +28,7 @@ package struct PortSecurity {
         }[0]
     }
 
-    /// What protects the port for clients; nil for nothing.
+    /// Returns the TLS context of the client port, or nil if it is unencrypted.
     package func clients() async throws -> (any TransportSecurity)? {
         let prefix: String = "client_encryption_options."
         let isOptional: Bool = configuration.boolean(prefix + "optional")
@@ -46,7 +46,7 @@ package struct PortSecurity {
         }[0]
     }
 
-    /// The settings of messages between nodes, with what protects those.
+    /// Adds the internode TLS contexts to the messaging settings.
     func secured(_ plain: MessageSettings) async throws -> MessageSettings {
         let prefix: String = "server_encryption_options."
         let encryption = InternodeEncryption(rawValue: configuration.text(prefix + "internode_encryption")) ?? .none
@@ -57,7 +57,7 @@ package struct PortSecurity {
             throw ConfigurationError.permanent(
                 "Internode TLS requires \(prefix)trusted_certificates: the CAs that sign node certificates.")
         }
-        // Nodes that are near come without it; who is near is known when they have said who they are.
+        // Peers in the same rack or datacenter may use plaintext, and their location is known only after the handshake.
         let takesBoth: Bool = isOptional || encryption != .all
         let made: [any TransportSecurity] = try await certificates.first(.nodes, names.certificate) {
             let listening: ServerSecurity = try await server(names, takesBoth)
@@ -73,7 +73,7 @@ package struct PortSecurity {
         return settings
     }
 
-    /// What protects connections to other nodes.
+    /// Builds the TLS context for outbound internode connections.
     private func calling(
         _ listening: ServerSecurity, _ names: Names, _ prefix: String
     ) async throws -> any TransportSecurity {
@@ -90,7 +90,7 @@ package struct PortSecurity {
         }
     }
 
-    /// The settings of one port.
+    /// The names of one port's TLS settings.
     private struct Names: Sendable {
         let certificate: String
         let key: String
@@ -108,7 +108,7 @@ package struct PortSecurity {
             self.clients = clients
         }
 
-        /// Those of `client_encryption_options` and of its like.
+        /// The names under a prefix such as `client_encryption_options.`.
         init(below prefix: String) {
             self.init(
                 certificate: prefix + "certificate", key: prefix + "key", trusted: prefix + "trusted_certificates",
@@ -182,7 +182,7 @@ package struct PortSecurity {
 }
 
 extension CivilDate {
-    /// The day of a moment in seconds since 1970, in UTC.
+    /// Formats the UTC date of a time given in seconds since the Unix epoch.
     package static func text(ofSeconds seconds: Int64) -> String {
         let days: Int64 = (seconds >= 0 ? seconds : seconds - 86_399) / 86_400
         return CivilDate(daysSinceEpoch: Int(clamping: days)).text(marksLongYears: false)
@@ -194,7 +194,6 @@ package struct SettingFile: CustomStringConvertible {
     private let setting: String
     private let path: String
 
-    /// No file of a setting has more bytes.
     private static let byteLimit = 1 << 20
 
     package init(_ setting: String, _ path: String) {
@@ -204,7 +203,7 @@ package struct SettingFile: CustomStringConvertible {
 
     package var description: String { "\(path) (\(setting))" }
 
-    /// - Throws: a sentence when the file is not there, cannot be read, or is much too large.
+    /// - Throws: if the file is missing, unreadable or larger than `byteLimit`.
     package func read(_ host: Host) async throws(ConfigurationError) -> [UInt8] {
         do throws(DiskError) {
             let file: any DiskFile = try await host.disk.open(path, .read)

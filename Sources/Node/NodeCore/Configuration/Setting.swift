@@ -1,16 +1,16 @@
-/// How the text of a setting becomes a value, with Cassandra's units.
+/// The type of a setting's value, with Cassandra's units.
 package enum SettingKind: Sendable {
     case text
     case oneOf([String])
     case integer(ClosedRange<Int64>)
-    /// A whole number from 1 to 100, or a share with a point from 0.01 to 1.0, as Cassandra has it.
+    /// An integer from 1 to 100, or a decimal fraction from 0.01 to 1.0 as in Cassandra.
     case percentage
     case boolean
     /// A number with d, h, m, s, ms, us or ns.
     case duration
     /// A number with B, KiB, MiB or GiB.
     case size
-    /// The same, or a number alone, which counts bytes: as Cassandra has it for its logs.
+    /// A size, or a bare number of bytes as in Cassandra's log options.
     case byteCount
     /// A number with B/s, KiB/s or MiB/s.
     case rate
@@ -20,12 +20,12 @@ package enum SettingKind: Sendable {
 package struct Setting: Sendable {
     package let name: String
     package let kind: SettingKind
-    /// As it would be written in the file; empty when the value is worked out at start.
+    /// The default value as it would appear in the file; empty if the value is computed at startup.
     package let standard: String
-    /// One sentence for people.
+    /// A one-sentence description for users.
     package let meaning: String
 
-    /// The value as it is kept; nil when the text is none.
+    /// Returns the normalized value, or nil if the text is invalid.
     package func value(of text: String) -> String? {
         switch kind {
         case .text: text
@@ -40,7 +40,7 @@ package struct Setting: Sendable {
         }
     }
 
-    /// What values look like.
+    /// Describes the valid values, for error messages.
     var wanted: String {
         switch kind {
         case .text: "text"
@@ -77,9 +77,9 @@ package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConve
     }
 }
 
-/// From text to numbers.
+/// Parses the text of setting values.
 package enum SettingText {
-    /// The words of YAML, in any case of letters.
+    /// Parses a YAML boolean, ignoring case.
     static func boolean(_ text: String) -> Bool? {
         switch text.lowercased() {
         case "true", "yes", "on": true
@@ -94,7 +94,7 @@ package enum SettingText {
         return Int((share * 100).rounded())
     }
 
-    /// Nanoseconds.
+    /// Parses a duration into nanoseconds.
     package static func duration(_ text: String) -> Int64? {
         measure(
             text,
@@ -105,12 +105,12 @@ package enum SettingText {
             ])
     }
 
-    /// Bytes.
+    /// Parses a size into bytes.
     package static func size(_ text: String) -> Int64? {
         measure(text, ["B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40])
     }
 
-    /// Bytes a second.
+    /// Parses a rate into bytes per second.
     package static func rate(_ text: String) -> Int64? {
         measure(text, ["B/s": 1, "KiB/s": 1 << 10, "MiB/s": 1 << 20])
     }

@@ -1,4 +1,4 @@
-/// Who clients are and what they may do.
+/// The settings for authentication and authorization.
 extension Settings {
     static let access: [Setting] = [
         Setting(
@@ -49,7 +49,7 @@ extension Settings {
         ),
     ]
 
-    /// Classes of Java that stand for something here, by the setting; written with their package or without.
+    /// The supported Java class names for each setting. They may be written with or without their package.
     private static let classes: [String: [String]] = [
         "authenticator": ["AllowAllAuthenticator", "PasswordAuthenticator", "MutualTlsAuthenticator"],
         "authorizer": ["CassandraAuthorizer", "AllowAllAuthorizer"],
@@ -58,16 +58,16 @@ extension Settings {
         "role_manager": ["CassandraRoleManager"],
     ]
 
-    /// The name that a setting goes by: newer files of Cassandra have `class_name` below it.
+    /// Returns the canonical name of a setting: newer cassandra.yaml files nest the value under `class_name`.
     static func current(_ name: String) -> String {
         let ending = ".class_name"
         guard name.hasSuffix(ending), classes[String(name.dropLast(ending.count))] != nil else { return name }
         return String(name.dropLast(ending.count))
     }
 
-    /// The value of a setting that names classes, without their packages and with commas between; others as they are.
+    /// Normalizes a list of class names: comma-separated, without packages. Other settings are returned unchanged.
     ///
-    /// - Throws: a sentence that names those that there are.
+    /// - Throws: an error that lists the valid names.
     static func classNames(_ name: String, _ text: String) throws(ConfigurationError) -> String {
         guard let known = classes[name] else { return text }
         var found: [String] = []
@@ -87,16 +87,16 @@ extension Settings {
     }
 }
 
-/// How clients log in, and what is asked of them afterwards.
+/// How clients are authenticated and authorized.
 package struct AccessOptions: Sendable, Equatable {
     package enum Method: String, Sendable {
         case certificate = "MutualTls"
         case password = "Password"
     }
 
-    /// The ways to log in, the first preferred; none where nobody has to.
+    /// The authentication methods in order of preference; empty if authentication is disabled.
     package var methods: [Method] = []
-    /// Whether roles may do only what they have been granted.
+    /// Whether permissions are enforced.
     package var isChecked = false
     package var limitsDatacenters = true
     package var limitsNetworks = true
@@ -106,7 +106,7 @@ package struct AccessOptions: Sendable, Equatable {
 }
 
 extension NodeConfiguration {
-    /// - Throws: a sentence when settings contradict each other.
+    /// - Throws: if settings contradict each other.
     package func access() throws(ConfigurationError) -> AccessOptions {
         var options = AccessOptions()
         let names: [Substring] = text("authenticator").split(separator: ",")

@@ -1,4 +1,4 @@
-/// The keys of the audit log.
+/// The audit log settings.
 extension Settings {
     package static let auditPrefix = "audit_logging_options."
 
@@ -48,13 +48,13 @@ extension Settings {
             meaning: "The total size of audit files above which the oldest are deleted."),
     ]
 
-    /// Those whose text has several values, with commas between.
+    /// The audit settings that accept comma-separated lists.
     static let auditTakingSeveral: Set<String> = Set(
         ["keyspaces", "categories", "users"].flatMap {
             [auditPrefix + "included_" + $0, auditPrefix + "excluded_" + $0]
         })
 
-    /// What to say of the keys of Cassandra's audit log that there are not here.
+    /// Returns advice for Cassandra audit log keys that are not supported.
     static func auditAdvice(on name: String) -> String? {
         guard name.hasPrefix(auditPrefix) else { return nil }
         switch name.dropFirst(auditPrefix.count) {

@@ -1,6 +1,6 @@
-/// What to say of the keys of cassandra.yaml that there are not here.
+/// Advice for cassandra.yaml keys that are not supported.
 extension Settings {
-    /// What to do about a key of cassandra.yaml that there cannot be here; nil for names that are nobody's.
+    /// Returns what to do about an unsupported cassandra.yaml key, or nil if the key is not recognized.
     static func advice(on name: String) -> String? {
         if let advice = encryptionAdvice(on: name) ?? auditAdvice(on: name) { return advice }
         if let current = currentName(of: name) { return current }
@@ -29,7 +29,7 @@ extension Settings {
         }
     }
 
-    /// Names of Cassandra before 4.1 have their unit in them.
+    /// Suggests the current name for a key from before Cassandra 4.1, when names included their unit.
     private static func currentName(of name: String) -> String? {
         let units: [(ending: String, example: String)] = [
             ("_in_ms", "10000ms"), ("_in_sec", "10s"), ("_in_mb", "32MiB"), ("_in_kb", "64KiB"),

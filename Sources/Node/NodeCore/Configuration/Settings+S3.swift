@@ -1,5 +1,5 @@
 extension Settings {
-    /// How backups reach S3. The `ObjectService` receives these without their prefix.
+    /// S3 access for backups. The `ObjectService` receives these settings without their prefix.
     static let s3: [Setting] = [
         Setting(
             name: "backup_s3_endpoint", kind: .text, standard: "",

@@ -1,6 +1,6 @@
 import Primitives
 
-/// All keys that the configuration has. `conf/martlet.yaml` documents each; a test holds the two together.
+/// All configuration keys. `conf/martlet.yaml` documents each, and a test checks that the two agree.
 package enum Settings {
     package static let all: [Setting] = node + s3 + access + audit + guardrails
 
@@ -347,12 +347,12 @@ package enum Settings {
         }
     }
 
-    /// Settings whose text has several values, with commas between.
+    /// The settings that accept comma-separated lists.
     static let takingSeveral: Set<String> = auditTakingSeveral.union(guardrailsTakingSeveral).union([
         "authenticator", "seeds", "hinted_handoff_disabled_datacenters", "log_level_overrides", "backup_destinations",
     ])
 
-    /// Asks behind an unknown name whether the one that is like it was meant; empty when none is.
+    /// Returns a "Did you mean" suffix for an unknown name, or an empty string if no setting is similar.
     package static func question(on name: String) -> String {
         guard let nearest = EditDistance.nearest(to: name, among: all.map(\.name)),
             EditDistance.between(name, nearest) <= max(2, name.utf8.count / 3)

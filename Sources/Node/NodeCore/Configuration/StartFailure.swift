@@ -2,9 +2,9 @@ import Environment
 import Query
 import Storage
 
-/// Why a node did not start, for the person who has started it.
+/// Explains to the operator why a node did not start.
 package enum StartFailure {
-    /// One sentence: what is wrong, where, and what to do about it where that is known.
+    /// Returns a message that says what is wrong, where, and how to fix it if that is known.
     package static func sentence(_ error: any Error) -> String {
         switch error {
         case DiskError.locked(let path), StorageError.disk(.locked(let path)):

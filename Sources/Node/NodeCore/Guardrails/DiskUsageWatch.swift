@@ -4,7 +4,7 @@ import Environment
 import Logging
 import Query
 
-/// Compares this node's data with the guardrail on disk usage, gossips the result, and tells the shards about all nodes.
+/// Checks this node's disk usage against its guardrail, gossips the result, and gives the shards all nodes' states.
 struct DiskUsageWatch: Sendable {
     private typealias State = ReplicaDiskUsage.State
 

@@ -4,7 +4,7 @@ import Query
 import Synchronization
 
 extension NodeStart {
-    /// Logs violations, and begins to check the guardrails that concern no single request.
+    /// Logs violations, and starts checking the guardrails that are not tied to a request.
     func watchGuardrails(_ parts: Node.Parts) {
         let log: Logger = logs.logger("storage")
         let violations: GuardrailLog = GuardrailLog(log: parts.log, time: host.time)
@@ -19,7 +19,7 @@ extension NodeStart {
     }
 }
 
-/// Logs one warning and one failure of each guardrail in a while.
+/// Logs guardrail violations, rate-limited separately for each guardrail's warnings and failures.
 private final class GuardrailLog: Sendable {
     private let limiters: Mutex<[String: LogLimiter]> = Mutex([:])
     private let log: Logger

@@ -6,7 +6,7 @@ import Storage
 
 /// Reads one SSTable and records the partitions and collections in it that violate a guardrail.
 struct SSTableScan {
-    /// A pause after so many bytes limits the scan to 32 MiB/s.
+    /// Sleeping after each slice of this size limits the scan to 32 MiB/s.
     private static let sliceByteCount: Int = 64 << 10
     private static let pause: Duration = .milliseconds(2)
 
@@ -18,7 +18,7 @@ struct SSTableScan {
     private var collections: [UInt16: String] = [:]
     private var unpausedByteCount: Int = 0
 
-    // Of the current partition.
+    // The state of the current partition.
     private var key: [UInt8] = []
     private var byteCount: Int = 0
     private var tombstoneCount: Int = 0
@@ -35,7 +35,7 @@ struct SSTableScan {
         }
     }
 
-    /// False when the statistics of the SSTable rule out a violation.
+    /// False if the SSTable's statistics rule out a violation.
     var mayFindViolations: Bool {
         let statistics: SSTableStatistics = sstable.statistics
         let deletionCount: Int =

@@ -24,7 +24,7 @@ struct SSTableWatch: Sendable {
         return parts.host.background.run("check SSTables against guardrails", on: parts.host.loops[0]) {
             var sinceSeconds: Int64 = time.wallSeconds
             var checked: Set<String> = []
-            // Only the end of the node makes these calls fail.
+            // These calls fail only when the node stops.
             while (try? await time.sleep(for: SSTableWatch.interval)) != nil {
                 if SSTableWatch.guardrails.contains(where: parts.group.guardrails.settings.isSet) {
                     checked = (try? await checkAll(since: sinceSeconds, except: checked)) ?? checked

@@ -2,11 +2,11 @@ import DataModel
 import Environment
 import Logging
 
-/// Turns an event into a line and hands it on.
+/// Formats each log event as a line and passes it to `write`.
 struct LineLogHandler: LogHandler {
     let label: String
     private let levels: NodeLog.Current
-    /// For a logger that has been given a level of its own.
+    /// Overrides the configured level for this logger.
     private var ownLevel: Logger.Level?
     var metadata: Logger.Metadata = [:]
     var metadataProvider: Logger.MetadataProvider?
@@ -51,12 +51,12 @@ struct LineLogHandler: LogHandler {
     }
 }
 
-/// The form of a line:
+/// The format of a log line:
 ///
 ///     2026-01-31T12:00:00.123Z INFO  node  Startup complete  cluster.name="Test Cluster" shards=2
 ///
-/// Values stand in the order of their keys; one with a space, a quote or a control character stands in quotes, so that a
-/// line is a line whatever a client sends.
+/// Values are sorted by key. A value with a space, quote or control character is quoted and escaped, so that client
+/// input cannot break a line.
 package enum LogLine {
     package static func text(
         microseconds: Int64, level: String, label: String, message: String, values: [String: String]
@@ -67,7 +67,7 @@ package enum LogLine {
         return line + label + "  " + message + text(of: values) + "\n"
     }
 
-    /// The values as they stand behind the message.
+    /// Formats the values that follow the message.
     static func text(of values: [String: String]) -> String {
         var text = ""
         for key in values.keys.sorted() {

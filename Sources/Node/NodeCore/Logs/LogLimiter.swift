@@ -1,4 +1,4 @@
-/// Lets one line of a kind through in a while, and counts the others: what clients cause must not fill the log.
+/// Allows one log line per interval and counts the rest, so that clients cannot flood the log.
 package struct LogLimiter {
     private let intervalNanoseconds: UInt64
     private var nextNanoseconds: UInt64 = 0
@@ -8,7 +8,7 @@ package struct LogLimiter {
         self.intervalNanoseconds = intervalNanoseconds
     }
 
-    /// How many were kept back since the last line, when one may be written now; nil when not.
+    /// Returns nil if the line must be suppressed, or else the number suppressed since the last line.
     package mutating func admits(_ nowNanoseconds: UInt64) -> Int? {
         guard nowNanoseconds >= nextNanoseconds else {
             suppressedCount += 1

@@ -2,17 +2,17 @@ import Environment
 package import Logging
 import Synchronization
 
-/// Work that kept a shard from everything else for longer than it may: counted by name, and told in the log.
+/// Counts and logs event loop stalls, by the name of the work that blocked the shard.
 package final class LoopStalls: Sendable {
     package struct Count: Sendable {
         package var count: UInt64 = 0
         package var nanoseconds: UInt64 = 0
     }
 
-    /// From here on clients notice, and the log says it.
+    /// Stalls of at least this length are noticeable to clients, and are logged.
     private static let toldNanoseconds: UInt64 = 50_000_000
 
-    /// What some work took of a span of time.
+    /// The time that one kind of work took within an interval.
     package struct Share: Sendable {
         package let name: String
         package let nanoseconds: UInt64
@@ -25,7 +25,7 @@ package final class LoopStalls: Sendable {
         let end: UInt64
     }
 
-    /// Enough for the time that the slowest requests take.
+    /// Enough to cover the duration of the slowest requests.
     private static let keptCount = 256
 
     private struct State {
@@ -38,7 +38,7 @@ package final class LoopStalls: Sendable {
 
     package init() {}
 
-    /// Takes note of what happens on the loops from now on.
+    /// Starts recording the stalls of all loops.
     func watch(_ host: Host, _ log: Logger) {
         for loop in host.loops {
             let shard: Int = loop.index
@@ -66,7 +66,7 @@ package final class LoopStalls: Sendable {
             ])
     }
 
-    /// What kept a shard busy between two moments, the longest first.
+    /// Returns the work that stalled a shard within an interval, longest first.
     package func shares(shard: Int, from start: UInt64, to end: UInt64) -> [Share] {
         var sums: [String: UInt64] = [:]
         let recent: [Stall] = state.withLock { $0.recent }
@@ -77,7 +77,7 @@ package final class LoopStalls: Sendable {
             .sorted { ($1.nanoseconds, $0.name) < ($0.nanoseconds, $1.name) }
     }
 
-    /// By name, ascending.
+    /// Sorted by name.
     package var counts: [(name: String, count: Count)] {
         state.withLock { state in state.counts.sorted { $0.key < $1.key }.map { ($0.key, $0.value) } }
     }

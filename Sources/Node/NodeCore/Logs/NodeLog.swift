@@ -2,34 +2,34 @@ package import Environment
 package import Logging
 import Synchronization
 
-/// Where the parts of a node write what happens to it: one line for each event.
+/// The node's log, with one line per event.
 package struct NodeLog: Sendable {
     private let current: Current
     private let time: any TimeSource
     private let write: @Sendable (String) -> Void
-    /// The last warnings and errors.
+    /// The most recent warnings and errors.
     package let recent = RecentEvents()
 
-    /// - Parameter write: takes a line with its line feed; may be called from any thread.
+    /// - Parameter write: receives each line, including its line feed. May be called from any thread.
     package init(levels: LogLevels, time: any TimeSource, write: @escaping @Sendable (String) -> Void) {
         self.current = Current(levels)
         self.time = time
         self.write = write
     }
 
-    /// A log that nobody reads.
+    /// Returns a log that discards everything.
     package static func silent(_ time: any TimeSource) -> NodeLog {
         NodeLog(levels: LogLevels(usual: .critical), time: time) { _ in }
     }
 
-    /// The logger of one part, such as `node` or `sessions`.
+    /// Returns the logger of a component, such as `node` or `sessions`.
     package func logger(_ part: String) -> Logger {
         Logger(label: part) { label in
             LineLogHandler(label: label, levels: current, time: time, recent: recent, write: write)
         }
     }
 
-    /// The levels as they are now.
+    /// The current levels, shared by all loggers.
     final class Current: Sendable {
         private let levels: Mutex<LogLevels>
         private let atStart: LogLevels
@@ -54,20 +54,20 @@ package struct NodeLog: Sendable {
 
     package var levels: LogLevels { current.now }
 
-    /// Writes from another level on; `part` is nil for all parts that have no level of their own.
+    /// Sets a component's log level, or the default level if `part` is nil.
     package func setLevel(_ level: Logger.Level, of part: String?) {
         current.change { levels in
             if let part { levels.set(level, of: part) } else { levels.usual = level }
         }
     }
 
-    /// Writes as it did at the start.
+    /// Restores the levels configured at startup.
     package func resetLevels() {
         current.reset()
     }
 }
 
-/// From which level on the parts of a node write.
+/// The default log level, and the overrides for individual components.
 package struct LogLevels: Sendable, Equatable {
     package var usual: Logger.Level
     private var byPart: [String: Logger.Level] = [:]
@@ -78,8 +78,8 @@ package struct LogLevels: Sendable, Equatable {
 
     /// - Parameters:
     ///   - usual: the setting `log_level`.
-    ///   - overrides: the setting `log_level_overrides`: `part=level`, with commas between.
-    /// - Throws: a sentence that names what is not understood.
+    ///   - overrides: the setting `log_level_overrides`, as comma-separated `component=level` pairs.
+    /// - Throws: an error that names the invalid entry.
     package init(usual: String, overrides: String) throws(ConfigurationError) {
         self.usual = try LogLevels.level(named: usual)
         for entry in overrides.split(separator: ",") {
@@ -98,12 +98,12 @@ package struct LogLevels: Sendable, Equatable {
         byPart[part] = level
     }
 
-    /// The parts of a node that write.
+    /// The names of the components that log.
     package static let parts: [String] = [
         "admin", "audit", "backup", "cluster", "hints", "internode", "node", "schema", "sessions", "storage",
     ]
 
-    /// The level of a word, also of one that Java's loggers have; nil for other words.
+    /// Parses a level name, including those of Java loggers. Returns nil for an unknown name.
     package static func level(ofWord word: String) -> Logger.Level? {
         switch word.lowercased() {
         case "warn": .warning

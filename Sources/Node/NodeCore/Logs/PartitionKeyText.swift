@@ -2,11 +2,11 @@ package import Administration
 package import DataModel
 import Primitives
 
-/// Partition keys as people type them.
+/// Converts partition keys to and from the text that users type.
 package enum PartitionKeyText {
-    /// - Parameter text: the value; those of a composite key with `:` between, which a backslash in front makes a part of
-    ///   a value.
-    /// - Throws: `.invalid` when it is no key of these columns.
+    /// - Parameter text: the key. The components of a composite key are separated by `:`, and a backslash escapes a
+    ///   literal colon.
+    /// - Throws: `.invalid` if the text is not a valid key for these columns.
     package static func token(of text: String, _ columns: [ColumnDefinition]) throws(AdminFailure) -> Token {
         let parts: [String] = columns.count == 1 ? [text] : split(text)
         guard parts.count == columns.count else {
@@ -30,7 +30,7 @@ package enum PartitionKeyText {
         return Token(ofKey: key.span)
     }
 
-    /// A key as it would be typed; in hexadecimal digits where the columns are not known.
+    /// Formats a key as a user would type it, or in hexadecimal if it does not match the columns.
     package static func text(of key: [UInt8], _ columns: [ColumnDefinition]) -> String {
         var components: [[UInt8]] = [key]
         if columns.count > 1 {

@@ -1,7 +1,7 @@
 package import Logging
 import Synchronization
 
-/// The last warnings and errors of a node, for those who have no access to its log.
+/// A ring buffer of a node's latest warnings and errors, for users without access to its log.
 package final class RecentEvents: Sendable {
     package struct Event: Sendable, Hashable {
         package let microseconds: Int64
@@ -12,7 +12,7 @@ package final class RecentEvents: Sendable {
 
     private struct Ring {
         var events: [Event] = []
-        /// Where the oldest is once there are as many as are kept.
+        /// The index of the oldest event once the buffer is full.
         var oldest = 0
     }
 

@@ -4,7 +4,7 @@ import Logging
 import Query
 import Synchronization
 
-/// Writes down which reads pass too many tombstones, a line in a while for those that fail and one for those that warn.
+/// Logs reads that scan too many tombstones. Failures and warnings are rate-limited separately.
 final class TombstoneLog: Sendable {
     private struct Limiters {
         var failures = LogLimiter()

@@ -6,17 +6,17 @@ import Primitives
 import Query
 import Synchronization
 
-/// What this node knows of the others that nobody has to agree on, and what clients are told of it.
+/// Tracks this node's local view of its peers, and reports it to clients.
 ///
 ///     members, liveness, gossip ─▶ ClusterWatch ─┬─▶ TOPOLOGY_CHANGE and STATUS_CHANGE events
 ///                                                └─▶ system.peers
 ///
-/// A client is told of a node once that takes clients: drivers connect at once. A node that is joining takes none yet.
+/// A peer is announced only once it accepts clients, because drivers connect immediately. A joining node does not yet.
 final class ClusterWatch: Sendable {
     private struct Peer {
         var isAlive = false
         var isReady = false
-        /// Whether clients believe the node to be up.
+        /// Whether clients were last told that the node is up.
         var isShownUp = false
         var isShownMember = false
         var schemaVersion: UUID?
@@ -26,13 +26,13 @@ final class ClusterWatch: Sendable {
     private struct State {
         var peers: [NodeID: Peer] = [:]
         var members: [Member] = []
-        /// The epoch of the schema, and when this node came to it, in nanoseconds of the monotonic clock.
+        /// The schema epoch, and when this node reached it, in monotonic nanoseconds.
         var schemaEpoch: UInt64 = 0
         var schemaChangedAt: UInt64 = 0
         var events: [Event] = []
     }
 
-    /// Gossip tells everybody of a change within this time.
+    /// Gossip spreads a change to all nodes within this time.
     private static let patienceNanoseconds: UInt64 = 5_000_000_000
 
     private let state = Mutex(State())
@@ -46,9 +46,8 @@ final class ClusterWatch: Sendable {
         self.tell = tell
     }
 
-    // MARK: What it hears
+    // MARK: Inputs
 
-    /// There are other members from now on.
     func membersChanged(_ members: [Member]) {
         update { state in
             let before: [Member] = state.members
@@ -57,7 +56,7 @@ final class ClusterWatch: Sendable {
                 let old: Member? = before.first { $0.id == member.id }
                 var peer: Peer = state.peers[member.id] ?? Peer()
                 if member.state == .left {
-                    // Clients know also those that `system.peers` has shown without their being up since this node started.
+                    // Clients also know peers from `system.peers` that have not been up since this node started.
                     guard peer.isShownMember || old?.state.isOwner == true else { continue }
                     state.peers[member.id] = nil
                     state.events.append(.topology(.removedNode, NodeAddresses.endpoint(member.native)))
@@ -76,7 +75,7 @@ final class ClusterWatch: Sendable {
         }
     }
 
-    /// This node has come to another schema.
+    /// Records that this node has applied a new schema.
     func schemaChanged(_ epoch: UInt64) {
         state.withLock { state in
             guard state.schemaEpoch != epoch else { return }
@@ -88,7 +87,7 @@ final class ClusterWatch: Sendable {
     func livenessChanged(_ node: NodeID, isAlive: Bool) {
         update { state in
             state.peers[node, default: Peer()].isAlive = isAlive
-            // A node that comes back says anew when it takes clients.
+            // A returning node announces again when it accepts clients.
             if !isAlive { state.peers[node]?.isReady = false }
             if let member = state.members.first(where: { $0.id == node }) { ClusterWatch.show(member, &state) }
         }
@@ -130,12 +129,12 @@ final class ClusterWatch: Sendable {
         for event in events { tell(event) }
     }
 
-    // MARK: What it shows
+    // MARK: system.peers
 
-    /// The other nodes for `system.peers`.
+    /// Returns the rows of `system.peers`.
     ///
-    /// A node shows the version of the schema that it says it has. One that has just been told of a change has not said
-    /// so yet; for a moment it is taken to be where this node is, so that drivers do not wait for nothing.
+    /// A peer shows the schema version that it gossips. Just after a change it may not have gossiped the new one yet,
+    /// so it is briefly assumed to have this node's version. That keeps drivers from waiting needlessly.
     func peers(_ schema: Schema) -> [PeerDescription] {
         state.withLock { state in
             let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAt < ClusterWatch.patienceNanoseconds

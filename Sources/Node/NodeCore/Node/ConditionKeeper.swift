@@ -2,7 +2,7 @@ package import Cluster
 import Logging
 import Synchronization
 
-/// Holds what this node cannot do at present, and tells it: gossip, so that others act on it, and the log.
+/// Holds this node's degraded conditions, gossips them so that peers can react, and logs each change.
 package final class ConditionKeeper: Sendable {
     private let held = Mutex(NodeCondition())
     private let gossip: GossipLoop
@@ -16,7 +16,7 @@ package final class ConditionKeeper: Sendable {
 
     package var current: NodeCondition { held.withLock { $0 } }
 
-    /// Notes why something is wanting; nil when nothing is any more.
+    /// Sets the reason for a degraded condition, or clears the condition if `reason` is nil.
     package func note(_ lack: NodeCondition.Lack, _ reason: String?) {
         let (before, after): (String?, NodeCondition) = held.withLock { condition in
             let before: String? = condition[lack]

@@ -10,10 +10,10 @@ import Query
 package import Storage
 import Synchronization
 
-/// Self-healing: fetches from the other replicas what corrupt or missing SSTables and commit log segments have lost.
+/// Self-healing: fetches from other replicas the data lost with corrupt or missing SSTables and commit log segments.
 ///
-///     lost tokens ─▶ HealingPlan ─▶ a stream from each replica that is up ─▶ enough? ─▶ storage: complete again
-///                                                                              └─▶ waits, and says for what
+///     lost tokens ─▶ HealingPlan ─▶ a stream from each live replica ─▶ enough? ─▶ storage: complete again
+///                                                                        └─▶ waits, and reports the reason
 package final class DamageMender: Sendable {
     struct Parts: Sendable {
         let host: Host
@@ -25,7 +25,7 @@ package final class DamageMender: Sendable {
         let gossip: GossipLoop
         /// The nodes that an operator has declared dead.
         let givenUp: @Sendable () -> Set<NodeID>
-        /// Whether nodes that are silent count as down (`LivenessConfidence`).
+        /// Whether unresponsive nodes can be treated as down (see `LivenessConfidence`).
         let knowsWhoIsDown: @Sendable () -> Bool
         /// The nodes that retain unstreamed ranges of a keyspace.
         let keepers: @Sendable (_ keyspace: String) -> [HealingPlan.Holder]
@@ -35,7 +35,7 @@ package final class DamageMender: Sendable {
         let log: Logger
     }
 
-    /// The damaged files of a table in one shard are healed together.
+    /// A table on one shard. Its corrupt files are healed together.
     private struct Site: Hashable {
         let table: UUID
         let shard: Int
@@ -46,22 +46,22 @@ package final class DamageMender: Sendable {
         }
     }
 
-    /// Who asks for an attempt.
+    /// What triggered a healing attempt.
     private enum Mode {
-        /// Fetches nothing unless it can be enough.
+        /// Fetches nothing unless the available replicas can complete the data.
         case background
-        /// Fetches what it can before the only replica's loss is given up.
+        /// Fetches what it can before accepting a loss in ranges that have no other replica.
         case scrub
         /// Declares the tokens complete with whatever can be fetched.
         case acceptingLoss
     }
 
-    /// Why an attempt has to begin again. Unlike a `HealingPlan.Obstacle`, it is no loss to accept.
+    /// A reason to retry an attempt. Unlike a `HealingPlan.Obstacle`, it cannot be accepted as a loss.
     private struct Interruption: Error, CustomStringConvertible {
         let description: String
     }
 
-    /// What the fetches of one attempt have come to.
+    /// The accumulated results of one attempt's fetches.
     private struct Attempt {
         let mode: Mode
         var answers: [NodeID: SalvagedRanges] = [:]
@@ -71,20 +71,20 @@ package final class DamageMender: Sendable {
         var obstacle: (any Error)?
     }
 
-    /// What the sources of one fetch have answered, and the first failure among them.
+    /// The responses of one fetch's sources, and the first failure among them.
     private struct Streams {
         var fetched: [NodeID: SalvagedRanges] = [:]
         var failure: (any Error)?
     }
 
     private struct State {
-        /// By the path of the file.
+        /// The healing tasks, by file path.
         var works: [String: any BackgroundWork] = [:]
-        /// Where an attempt is under way.
+        /// The sites with an attempt in progress.
         var busy: Set<Site> = []
         /// Why the last attempt failed.
         var waits: [Site: String] = [:]
-        /// Where an incomplete replica has streamed, in this attempt or in an earlier one.
+        /// The sites that received rows from an incomplete replica, in this attempt or an earlier one.
         var tainted: Set<Site> = []
         var isStopped: Bool = false
     }
@@ -92,7 +92,7 @@ package final class DamageMender: Sendable {
     private static let pause: Duration = .seconds(5)
     private static let streamTitle: String = "Self-healing"
     private static let lookPeriod: Duration = .milliseconds(20)
-    /// An attempt may stream much, so while nothing changes in the cluster the pauses grow up to this many.
+    /// An attempt may stream a lot, so while the cluster is unchanged the backoff grows to this multiple of `pause`.
     private static let pauseCountLimit = 120
 
     private let parts: Parts
@@ -102,7 +102,7 @@ package final class DamageMender: Sendable {
         self.parts = parts
     }
 
-    /// Begins to heal a file, unless that is under way; returns at once.
+    /// Starts healing a file in the background, unless that is already in progress.
     package func begin(_ file: SetAsideFile) {
         state.withLock { state in
             guard state.works[file.path] == nil else { return }
@@ -124,12 +124,12 @@ package final class DamageMender: Sendable {
         for work in running { await work.wait() }
     }
 
-    /// What the healing of a file waits for; nil while it is streaming or has not begun.
+    /// Returns why the healing of a file is blocked; nil while it is streaming or has not started.
     package func wait(of file: SetAsideFile) -> String? {
         state.withLock { $0.busy.contains(Site(file)) ? nil : $0.waits[Site(file)] }
     }
 
-    /// Tries once to heal a file, for an operator who waits.
+    /// Makes one immediate attempt to heal a file, at an operator's request.
     package func mendNow(_ file: SetAsideFile, acceptsLoss: Bool) async -> LossFate {
         do {
             return try await attempt(file, acceptsLoss ? .acceptingLoss : .scrub)
@@ -169,8 +169,8 @@ package final class DamageMender: Sendable {
         }
     }
 
-    /// The nodes that are up, each with what it says of its own incomplete data, and those that are given up. This
-    /// node's entry also has the placement epoch, and whether it knows who is down.
+    /// Returns a snapshot for detecting cluster changes: the live nodes with their gossiped data condition, and the
+    /// nodes declared dead. This node's entry also has the placement epoch and `knowsWhoIsDown`.
     private func others() async -> [NodeID: String] {
         var found: [NodeID: String] = [:]
         for node in parts.givenUp() { found[node] = "given up" }
@@ -208,7 +208,7 @@ package final class DamageMender: Sendable {
     private func heal(_ file: SetAsideFile, _ mode: Mode) async throws -> LossFate {
         let metadata: Logger.Metadata = DamageMender.metadata(file)
         if SystemTables.isOwn(file.table) {
-            // The node works without it, and would wait for ever for what nobody has.
+            // The node works without this data, and no other node has it, so waiting would never end.
             try await parts.engine.giveUp(file)
             parts.log.warning(
                 "A corrupt SSTable of a node-local table lost some data; the readable rows were written to a new SSTable",
@@ -217,7 +217,7 @@ package final class DamageMender: Sendable {
         }
         if file.gainedSeconds != nil { try await waitUntilGainIsRecorded() }
         if mode != .acceptingLoss {
-            // What stands in the way now need not be prepared for.
+            // Fail early, before any preparation, if an obstacle is already known.
             let plan: HealingPlan = try plan(file.table, file.incompleteRanges)
             let alive: [NodeID] = plan.sources.map(\.node).filter { parts.gossip.liveness.isAlive($0) }
             let expected: [NodeID: TokenRanges] = Dictionary(uniqueKeysWithValues: alive.map { ($0, TokenRanges.none) })
@@ -236,7 +236,7 @@ package final class DamageMender: Sendable {
                     if mode != .acceptingLoss { try await keepIncomplete(progress.unstreamed, of: file) }
                     return proof
                 }
-                // A stream that has failed may succeed next time: that is no loss to accept.
+                // A failed stream may succeed next time, so it is not a loss to accept.
                 guard mode == .acceptingLoss, obstacle is HealingPlan.Obstacle else { throw .cancelled }
                 do { try await recordLoss(of: file.table, in: lost) } catch {
                     attempt.withLock { $0.obstacle = error }
@@ -248,7 +248,7 @@ package final class DamageMender: Sendable {
             throw attempt.withLock { $0.obstacle } ?? error
         }
         let outcome: Attempt = attempt.withLock { $0 }
-        // Whatever else differs there is found soon.
+        // Mark the ranges for repair, so that any remaining differences are found soon.
         for tokens in outcome.lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
         for tokens in outcome.tokensToRepair { parts.repair.missed.note(file.table, tokens: tokens) }
         if mode != .acceptingLoss, !outcome.unstreamed.isEmpty {
@@ -266,7 +266,7 @@ package final class DamageMender: Sendable {
         return .mended
     }
 
-    /// Records the loss of tokens that healing leaves out, before the SSTable that stood for it is replaced.
+    /// Marks the tokens that healing skips as incomplete, before the SSTable that records their loss is replaced.
     private func keepIncomplete(_ tokens: TokenRanges, of file: SetAsideFile) async throws(StorageError) {
         if tokens.isEmpty { return }
         try await parts.engine.markIncomplete(
@@ -282,8 +282,8 @@ package final class DamageMender: Sendable {
         throw Interruption(description: "the cluster metadata cannot be changed; start a majority of its voters")
     }
 
-    /// Withdraws this node's claim to have every old write of some tokens: other replicas would drop their own rows on it,
-    /// and readers of a change feed would pass the gap.
+    /// Withdraws this node's claim to have every old write in these tokens. Otherwise other replicas would rely on it
+    /// to drop their own rows, and change feed readers would skip over the gap.
     private func recordLoss(of table: UUID, in tokens: TokenRanges) async throws {
         try await parts.changes.recordLoss(in: table)
         let watermarks: RepairWatermarks = parts.repair.watermarks
@@ -293,9 +293,9 @@ package final class DamageMender: Sendable {
         }.value()
     }
 
-    /// Streams lost tokens from the replicas that are up, and notes in `attempt` whether that was enough.
+    /// Streams lost tokens from the live replicas, and records in `attempt` whether that was enough.
     ///
-    /// - Returns: nil if nothing could be planned, or the node is stopping.
+    /// - Returns: nil if no plan could be made, or the node is stopping.
     private func fetch(
         _ lost: TokenRanges, of file: SetAsideFile, from sources: HealingProof.Sources, _ attempt: inout Attempt
     ) async -> HealingProof? {
@@ -328,7 +328,7 @@ package final class DamageMender: Sendable {
             streams.fetched[node]?.lacking = lacking.union(earlier.lacking)
         }
         let (fetched, failure): ([NodeID: SalvagedRanges], (any Error)?) = (streams.fetched, streams.failure)
-        // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
+        // A source that lost ownership in the meantime may have cleaned up the tokens before it was asked.
         guard let later = try? self.plan(file.table, lost), later.hasSameSources(as: plan) else {
             attempt.obstacle = Interruption(description: "the ring changed while the data was being fetched")
             return nil
@@ -351,9 +351,9 @@ package final class DamageMender: Sendable {
         return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
     }
 
-    /// Streams from the sources that are up; returns false if that was cancelled.
+    /// Streams from the live sources. Returns false if cancelled.
     ///
-    /// - Parameter takesIncomplete: whether an incomplete source sends its rows, or only says what it lacks.
+    /// - Parameter takesIncomplete: whether an incomplete source sends its rows, or only reports what it lacks.
     private func stream(
         _ wanted: [(node: NodeID, tokens: TokenRanges)], of file: SetAsideFile, takesIncomplete: Bool,
         into streams: inout Streams
@@ -384,13 +384,13 @@ package final class DamageMender: Sendable {
 
     private func plan(_ id: UUID, _ lost: TokenRanges) throws -> HealingPlan {
         guard let topology = parts.repair.topology() else { throw HealingPlan.Obstacle.onlyReplica }
-        // No placement lists this node then, so nothing would seem to be missing.
+        // No placement lists this node in that case, so nothing would appear to be missing.
         if topology.changes.contains(where: { $0.dead == parts.local }) {
             throw Interruption(
                 description: "this node is being removed or replaced, and heals only if that is aborted; "
                     + "see nodetool ringchanges")
         }
-        // Paxos state is of keys of any keyspace.
+        // Paxos state covers the keys of all keyspaces.
         let tables: [RepairTable] = parts.repair.tables().filter { id == SystemTables.paxos.id || $0.id == id }
         guard !tables.isEmpty || id == SystemTables.paxos.id else { throw HealingPlan.Obstacle.onlyReplica }
         var keyspaces: Set<String> = []
@@ -409,7 +409,7 @@ package final class DamageMender: Sendable {
             in: topology, isAlive: { !isSure || parts.gossip.liveness.isAlive($0) })
     }
 
-    /// The tokens that this node or a source lacks, unless it is known only to have gained them without streaming.
+    /// Returns the tokens that this node or a source lacks, except those known to be merely gained without streaming.
     private func destroyedTokens(of table: UUID, _ fetched: [NodeID: SalvagedRanges]) async -> TokenRanges {
         if fetched.values.allSatisfy(\.lacking.isEmpty) { return .none }
         let filling: [NodeID] = await parts.gossip.endpoints()
@@ -430,7 +430,7 @@ package final class DamageMender: Sendable {
         return isSystem ? nil : found
     }
 
-    // MARK: Words
+    // MARK: Messages
 
     private static func metadata(_ file: SetAsideFile) -> Logger.Metadata {
         ["sstable.path": "\(file.path)", "table.name": "\(file.name)"]

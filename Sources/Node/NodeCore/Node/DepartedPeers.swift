@@ -1,10 +1,10 @@
 import Cluster
 import Environment
 
-/// Keeps a decommissioned node connected until the requests in flight have ended.
+/// Keeps a decommissioned node connected until the requests in flight have finished.
 ///
-/// No barrier follows the end of a decommission. The node still coordinates its clients' last requests, and requests that
-/// other nodes planned earlier still count on its responses.
+/// No barrier follows the end of a decommission. The node still coordinates its clients' last requests, and requests
+/// that other nodes planned earlier still depend on its responses.
 ///
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 final class DepartedPeers: @unchecked Sendable {

@@ -2,21 +2,21 @@ import Cluster
 import DataModel
 import Environment
 
-/// Tells nodes that hang up during every handshake, and so do not speak TLS as this one does, from those that were stopped
-/// during one.
+/// Distinguishes a peer that disconnects during every handshake, which indicates a TLS mismatch, from one that was
+/// stopped during a handshake.
 struct HangUps {
-    /// After this time it is no restart any more.
+    /// Disconnects that continue for this long cannot be explained by a restart.
     static let patienceNanoseconds: UInt64 = 5_000_000_000
 
-    /// Since when nodes have done nothing else.
+    /// When each peer's current run of handshake disconnects started.
     private var beginnings: [NodeID: UInt64] = [:]
 
-    /// A connection could be made, or something else than the handshake prevents it.
+    /// Resets a peer after a successful connection, or a failure outside the handshake.
     mutating func forget(_ node: NodeID) {
         beginnings[node] = nil
     }
 
-    /// Whether `error`, for which there is no connection to `node`, is one of security that time does not put right.
+    /// Returns whether a failure to connect to `node` is a security problem that will not resolve on retry.
     mutating func lastsInsecurity(of node: NodeID, _ error: NetworkError, _ now: UInt64) -> Bool {
         guard case .insecure(let fault) = error, fault == .hungUp else {
             forget(node)

@@ -4,22 +4,22 @@ import Coordination
 import DataModel
 import Storage
 
-/// Decides from which replicas lost tokens of a table are fetched, and whether what they have sent is enough.
+/// Decides from which replicas to fetch a table's lost tokens, and whether the fetched data is enough.
 ///
-/// A pure value. Data comes from every replica that is up. It is enough when the complete ones among them intersect every
-/// quorum that this node was part of, or when all replicas have answered and one of them is complete.
+/// A pure value. Data comes from every live replica. It is enough if the complete replicas among them intersect every
+/// quorum that included this node, or if all replicas have responded and one of them is complete.
 ///
-/// Former replicas that never streamed the tokens away are asked too. For tokens that this node has only just gained, they
-/// stand in for a complete replica: several changes without streaming may have left none. A node that was only a pending
-/// replica does not stand in. Nor does any if data of the tokens was lost, since former replicas have missed later writes.
+/// Former replicas that never streamed the tokens away are asked too. For tokens that this node has only just gained,
+/// they substitute for a complete replica, because several changes without streaming may have left none. A former
+/// pending replica cannot substitute. No former replica can if data in the tokens was lost, since they have missed
+/// later writes.
 struct HealingPlan: Sendable {
     /// Why lost tokens cannot be declared complete.
     enum Obstacle: Error, Equatable {
         /// These replicas are needed, and are down or have failed to stream.
         case unavailable([NodeID])
-        /// All other replicas have lost data of the same tokens.
+        /// All other replicas have lost data in the same tokens.
         case noCompleteReplica
-        /// There is no other replica.
         case onlyReplica
     }
 
@@ -45,14 +45,14 @@ struct HealingPlan: Sendable {
     private let givenUp: Set<NodeID>
     private let gained: TokenSeconds
     private var pieces: [Piece] = []
-    /// The lost tokens that this node retains as unstreamed. They are not fetched: their owners may never have got the rows,
-    /// and need not know that.
+    /// The lost tokens that this node retains as unstreamed. They are not fetched: their owners may never have received
+    /// the rows, and may be unaware of that.
     private(set) var unstreamed: TokenRanges = .none
 
     /// - Parameters:
-    ///   - placements: those of the table; for Paxos state, those of all keyspaces.
+    ///   - placements: the table's placement; for Paxos state, those of all keyspaces.
     ///   - givenUp: nodes that an operator has declared dead. Their replacement may be waiting for this node.
-    ///   - keepers: all members with the unstreamed ranges that they retain of the table; empty for a system table.
+    ///   - keepers: all members with the table's unstreamed ranges that they retain; empty for a system table.
     ///   - gained: when this node became a replica of the tokens that it has not streamed.
     init(
         _ lost: TokenRanges, _ placements: [Placement], local: NodeID, givenUp: Set<NodeID>, keepers: [Holder],
@@ -95,10 +95,10 @@ struct HealingPlan: Sendable {
         }
     }
 
-    /// The metadata lists a range as retained only when its change ends, so those that are handed over count too.
+    /// The metadata lists a range as retained only once its change finishes, so handed-over ranges count too.
     private func findUnstreamed(_ lost: TokenRanges, retained: TokenRanges, in placement: Placement) -> TokenRanges {
         let skipsStreams: Bool = topology.changes.contains { $0.isWithoutData || $0.isForced }
-        // An abort no longer says whether its change has streamed.
+        // An aborting change no longer records whether it streamed.
         let isAborting: Bool = topology.changes.contains(where: \.isAborting)
         let handedOver: [RingRange] = placement.ranges.filter { placed in
             let set: ReplicaSet = placed.replicas
@@ -106,14 +106,14 @@ struct HealingPlan: Sendable {
                 && (skipsStreams || isAborting && set.natural.count == 1)
         }.map(\.range)
         let kept: TokenRanges = retained.union(TokenRanges(handedOver))
-        // Of tokens that it has gained and never fetched, the node had nothing to lose.
+        // The node had nothing to lose in tokens that it gained and never fetched.
         let unfetched: TokenRanges = TokenRanges(
             gained.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map(\.tokens))
         let exempt: TokenRanges = TokenRanges(placement.ranges(of: local)).union(unfetched)
         return TokenRanges(lost.runs.flatMap { HealingPlan.complete(kept.clamped(to: $0), exempt) })
     }
 
-    /// The other replicas and the keepers in ascending order, each with the lost tokens that it has.
+    /// The other replicas and the retaining former replicas in ascending order, each with the lost tokens that it has.
     var sources: [(node: NodeID, tokens: TokenRanges)] {
         var runs: [NodeID: [ClosedRange<Token>]] = [:]
         for piece in pieces {
@@ -130,8 +130,8 @@ struct HealingPlan: Sendable {
             && sources.elementsEqual(earlier.sources, by: ==)
     }
 
-    /// What keeps the tokens from being complete; nil if nothing does. An obstacle that waiting can remove comes first.
-    /// Unstreamed tokens do not hold up the others.
+    /// Returns what keeps the tokens from being complete, or nil. An obstacle that waiting can remove takes precedence.
+    /// Unstreamed tokens do not block the others.
     ///
     /// - Parameters:
     ///   - lacking: for each replica that has streamed, or is expected to, the tokens that it has lost itself.
@@ -186,7 +186,7 @@ struct HealingPlan: Sendable {
         topology.member(node)?.datacenter == topology.member(local)?.datacenter
     }
 
-    /// Which of this node's older rows the fetched data replaces.
+    /// Determines which of this node's older rows the fetched data replaces.
     ///
     /// Only a replica's own watermark counts, and only where it is complete: it proves that this replica has every
     /// earlier write.
@@ -214,7 +214,7 @@ struct HealingPlan: Sendable {
         }
     }
 
-    /// The tokens that a replica has in full; none if it has not streamed.
+    /// Returns the tokens for which a replica is complete; none if it has not streamed.
     static func complete(_ tokens: TokenRanges, _ lacking: TokenRanges?) -> [ClosedRange<Token>] {
         guard let lacking else { return [] }
         return tokens.runs.flatMap { lacking.missing(in: $0) }

@@ -3,16 +3,16 @@ import Environment
 import Logging
 import Query
 
-/// Has what an earlier release stored under keys in another order than their own moved to where it is looked for.
+/// Moves rows that an earlier release stored under keys with unsorted sets or maps to their canonical keys.
 ///
-/// It looks when the node has started and, since other nodes may still run that release, an hour later and then for as
-/// long as it finds some.
+/// It runs at startup and, because peers may still run that release, an hour later and then hourly for as long as it
+/// finds such rows.
 struct KeySettling {
     let group: ShardGroup
     let host: Host
     let log: Logger
 
-    /// After replicas were missing.
+    /// The delay before a retry when replicas were unavailable.
     private static let retryPause: Duration = .seconds(5)
     private static let nextLook: Duration = .seconds(3_600)
 

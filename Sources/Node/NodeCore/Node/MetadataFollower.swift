@@ -11,14 +11,15 @@ import Query
 import Storage
 import Views
 
-/// Brings this node to each value of the cluster's metadata: where messages go, who is watched, where data is, what the
-/// tables are.
+/// Applies each version of the cluster metadata to this node: peer addresses, gossip members, data placement and
+/// schema.
 ///
-///     MetadataLog ─▶ messages ─▶ coordinators, gossip, hints, schema (once the node has them) ─▶ gossip tells the epoch
+///     MetadataLog ─▶ messaging ─▶ coordinators, gossip, hints, schema (once they exist) ─▶ gossip publishes the epoch
 ///
-/// One value after another. What storage cannot do at once is tried again, less and less often, until it can.
+/// Versions are applied one at a time. Whatever storage cannot apply immediately is retried with backoff until it
+/// succeeds.
 actor MetadataFollower {
-    /// What a node has once it has started.
+    /// The components that exist once the node has started.
     struct Parts: Sendable {
         var coordination: NodeCoordination
         var gossip: GossipLoop
@@ -42,7 +43,7 @@ actor MetadataFollower {
     private let messages: NodeMessages
     private let host: Host
     private let log: Logger
-    /// By which value the node acts.
+    /// The epoch that the node has applied.
     nonisolated let applied = AppliedEpoch()
     nonisolated let departed: DepartedPeers
     private var parts: Parts?
@@ -70,7 +71,7 @@ actor MetadataFollower {
         messages.service.postponeRequests(until: applied)
     }
 
-    /// Takes the next value.
+    /// Applies the next version of the metadata.
     func follow(_ metadata: ClusterMetadata) async {
         await enter()
         defer { leave() }
@@ -87,7 +88,7 @@ actor MetadataFollower {
         await apply(metadata)
     }
 
-    /// The node has all its parts now.
+    /// Attaches the node's components once they all exist, and applies the latest metadata to them.
     func attach(_ parts: Parts) async {
         await enter()
         defer { leave() }
@@ -98,7 +99,7 @@ actor MetadataFollower {
 
     private func apply(_ metadata: ClusterMetadata) async {
         guard let parts else { return }
-        // First, since nothing can keep it from coming into force.
+        // Access rules go first, so that a later failure cannot delay them.
         if access != metadata.access {
             await parts.access.follow(metadata.access)
             access = metadata.access
@@ -161,7 +162,7 @@ actor MetadataFollower {
         }
     }
 
-    // MARK: What could not be done at once
+    // MARK: Retries
 
     private func tryAgainLater(_ parts: Parts) {
         if isRetrying { return }
@@ -208,7 +209,7 @@ actor MetadataFollower {
             metadata: ["members": "\(members.count { $0.state != .left })"])
     }
 
-    // An actor lets others in at every await; values must not overlap.
+    // Actors are reentrant at every await, so this lock keeps two versions from being applied concurrently.
     private func enter() async {
         guard isBusy else {
             isBusy = true

@@ -9,7 +9,7 @@ struct MetadataLagWatch: Sendable {
     let condition: ConditionKeeper
     let host: Host
 
-    /// On a node without other members.
+    /// The polling interval on a node without peers.
     private static let pause: Duration = .seconds(1)
 
     func begin() -> any BackgroundWork {

@@ -7,13 +7,13 @@ import Primitives
 import Query
 import Storage
 
-/// Turns the ranges that this node was given without streaming them (`MissedRanges`) into incomplete ranges of its storage,
+/// Turns the ranges that this node was given without streaming (`MissedRanges`) into incomplete ranges of its storage,
 /// which self-healing then fills.
 ///
-///     gain in the metadata ─▶ discard stale rows ─▶ mark ─▶ take writes ─▶ remove the entry ─▶ self-healing
+///     gain in the metadata ─▶ discard stale rows ─▶ mark ─▶ accept writes ─▶ remove the entry ─▶ self-healing
 ///
-/// The mark records durably that the discard is done. Self-healing removes it only once the entry is gone, so a restart never
-/// discards a range twice. A mark that has outlived its entry says nothing about a later gain of the same range.
+/// The mark records durably that the discard is done. Self-healing removes it only once the entry is gone, so a restart
+/// never discards a range twice. A mark that has outlived its entry says nothing about a later gain of the same range.
 actor MissedRangeMarker {
     private let local: NodeID
     private let engine: StorageEngine
@@ -23,12 +23,12 @@ actor MissedRangeMarker {
     private let directory: String
     /// The marked tokens whose entry is gone, by table; nil until it is first needed.
     private var pastGains: TokenSecondsRecord?
-    /// What storage has been told and the metadata still lists, by table.
+    /// The ranges that are marked in storage and still listed in the metadata, by table.
     private var marked: [UUID: RangeSet] = [:]
     private var isClearing = false
-    /// The last value of the metadata that this process has put in force.
+    /// The last metadata version that this process has applied.
     private var applied: ClusterMetadata?
-    /// The gained ranges in the metadata whose stale rows this process has dealt with, by keyspace.
+    /// The gained ranges in the metadata whose stale rows this process has handled, by keyspace.
     private var discarded: [String: RangeSet] = [:]
 
     private static let pastGainsMagic: UInt32 = 0x4D4C_5047
@@ -45,7 +45,7 @@ actor MissedRangeMarker {
         self.host = host
     }
 
-    /// Marks the missed ranges of the tables of a schema that storage has. Called for one value of the metadata at a time.
+    /// Marks the missed ranges of the tables in `schema`, which storage must have. Called for one version at a time.
     func mark(_ metadata: ClusterMetadata, in schema: Schema) async throws {
         for (keyspace, ranges) in metadata.missed.of(local).sorted(by: { $0.key < $1.key }) {
             let tables: [UUID] = (schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? []).filter {
@@ -64,7 +64,7 @@ actor MissedRangeMarker {
         try await savePastGains(metadata, schema)
     }
 
-    /// Marks the rest once storage has all tables, and then has the entries removed from the metadata.
+    /// Marks the remaining ranges once storage has all tables, and then starts removing the entries from the metadata.
     func finish(_ metadata: ClusterMetadata) async throws {
         try await mark(metadata, in: metadata.schema)
         applied = metadata
@@ -76,8 +76,8 @@ actor MissedRangeMarker {
         host.background.run("clear missed ranges", on: host.loops[0]) { await self.clear() }
     }
 
-    /// Deletes the rows of an earlier ownership, which have missed deletions. Requests for the new ownership wait until the
-    /// metadata is in force.
+    /// Deletes rows left from an earlier ownership, since they have missed deletions. Requests for the new ownership
+    /// wait until the metadata is applied.
     private func discardStaleRows(
         in gained: RangeSet, of keyspace: String, _ schema: Schema, _ metadata: ClusterMetadata
     ) async throws {
@@ -93,7 +93,7 @@ actor MissedRangeMarker {
         discarded[keyspace] = done.union(gained)
     }
 
-    /// The ranges that this node was already gaining, and had cleared for that.
+    /// Returns the ranges that this node has already cleared as a pending replica.
     private func clearedAsPending(in keyspace: String, _ metadata: ClusterMetadata) -> RangeSet {
         guard let applied else { return RangeSet() }
         let topology: Topology = Topology(applied, local: local)
@@ -137,7 +137,7 @@ actor MissedRangeMarker {
         return record
     }
 
-    /// Goes on until the metadata in force lists nothing for this node.
+    /// Retries until the applied metadata lists no missed ranges for this node.
     private func clear() async {
         defer { isClearing = false }
         while let missed = applied?.missed.of(local), !missed.isEmpty {
@@ -152,7 +152,7 @@ actor MissedRangeMarker {
             } catch MetadataFailure.stopped {
                 return
             } catch {
-                // Self-healing says that it waits for this.
+                // Retry. Self-healing reports that it is waiting for this change.
             }
             do { try await host.time.sleep(for: MissedRangeMarker.pause) } catch { return }
         }

@@ -4,50 +4,49 @@ import Coordination
 package import DataModel
 package import Primitives
 
-/// Changes of the ring by whoever runs the node in a process of its own.
+/// Topology operations for a program that runs the node in its own process.
 extension Node {
-    /// Hands over all that this node has, and leaves the ring.
+    /// Streams all of this node's data to its new owners, and leaves the ring.
     ///
-    /// - Returns: false when that was taken back.
+    /// - Returns: false if the decommission was aborted.
     package func decommission(isForced: Bool = false) async throws -> Bool {
         let id: UUID = try await parts.ring.decommission(isForced: isForced)
         return try await parts.ring.end(of: id) == .done
     }
 
-    /// Takes a dead node out of the ring.
+    /// Removes a dead node from the ring.
     package func remove(_ node: UUID, isForced: Bool = false) async throws -> Bool {
         let id: UUID = try await parts.ring.remove(NodeID(node), isForced: isForced)
         return try await parts.ring.end(of: id) == .done
     }
 
-    /// Gives this node other tokens.
+    /// Moves this node to new tokens.
     package func move(to tokens: [Token]) async throws -> Bool {
         let id: UUID = try await parts.ring.move(to: tokens)
         return try await parts.ring.end(of: id) == .done
     }
 
-    /// Takes back whatever change of the ring is under way; false when none is.
+    /// Aborts the ring change in progress. Returns false if there is none.
     package func abortRingChange() async throws -> Bool {
         guard let change = parts.metadata.current?.changes.first else { return false }
         try await parts.ring.abort(change.id)
         return true
     }
 
-    /// This node's id.
     package var hostID: UUID { parts.local.hostID }
 
-    /// The epoch of the cluster's metadata that this node has; 0 before it has any.
+    /// The epoch of this node's cluster metadata; 0 before it has any.
     package var metadataEpoch: UInt64 { parts.metadata.epoch }
 
-    /// The ids of the nodes that own tokens, as far as this one knows.
+    /// The IDs of the nodes that own tokens, according to this node's metadata.
     package var owners: [UUID] {
         parts.metadata.current?.members.filter(\.state.isOwner).map(\.id.uuid) ?? []
     }
 
-    /// Whether a dead node is being taken out, as far as this node knows.
+    /// Whether a dead node is being removed, according to this node's metadata.
     package var isRemoving: Bool { parts.metadata.current?.changes.contains { $0.kind == .remove } == true }
 
-    /// Whether the ring is changing, as far as this node knows.
+    /// Whether a ring or replication change is in progress, according to this node's metadata.
     package var isRingChanging: Bool {
         parts.metadata.current.map { !$0.changes.isEmpty || !$0.formerReplications.isEmpty } ?? false
     }

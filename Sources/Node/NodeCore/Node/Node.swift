@@ -8,12 +8,12 @@ package import Query
 package import Storage
 package import Views
 
-/// One running node: storage, its place in the cluster, statements, clients.
+/// A running node: its storage, cluster membership, statement execution and client connections.
 ///
-///     start: identity ─▶ messages ─▶ the cluster's metadata ─▶ storage (commit log replayed) ─▶ coordinators
+///     start: identity ─▶ messaging ─▶ cluster metadata ─▶ storage (commit log replayed) ─▶ coordinators
 ///            ─▶ gossip and hints ─▶ statements ─▶ clients
 package final class Node: Sendable {
-    /// What a node consists of once it has started.
+    /// The components of a started node.
     package struct Parts: Sendable {
         package var host: Host
         package var configuration: NodeConfiguration
@@ -53,27 +53,24 @@ package final class Node: Sendable {
         self.open = open
     }
 
-    /// What this node stores.
     package var engine: StorageEngine { parts.engine }
 
-    /// Where clients connect.
     package var clientAddress: SocketAddress { parts.door.address }
 
-    /// Where other nodes connect.
     package var internodeAddress: SocketAddress? { parts.messages.service.address }
 
-    /// Where operators connect; nil when the configuration wants no admin port.
+    /// Nil if the admin port is disabled.
     package var adminAddress: SocketAddress? { admin.address }
 
-    /// Of how many requests one is traced without its client having asked for it, from 0 to 1; 0 at start.
+    /// The probability, from 0 to 1, of tracing a request whose client did not ask for it. 0 at startup.
     package var traceProbability: Double {
         get { parts.group.traceProbability }
         set { parts.group.traceProbability = newValue }
     }
 
-    /// Starts a node with the given ways in for operators and clients; returns when clients can connect.
+    /// Starts a node with the given admin service and client transport. Returns once clients can connect.
     ///
-    /// A node that has started closes `admin` when it stops. After an error, that is left to the caller.
+    /// A started node closes `admin` when it stops. If this method throws, the caller must close it.
     package static func start(
         _ configuration: NodeConfiguration, on host: Host, logs: NodeLog, admin: any NodeManagement,
         transport: ClientTransport.Factory, startAgain: (@Sendable () -> Void)?, die: (@Sendable () -> Void)?
@@ -83,7 +80,7 @@ package final class Node: Sendable {
         return try await NodeStart(configuration, host, logs, startAgain: startAgain, die: die).run(admin, transport)
     }
 
-    /// Reads certificates again, for connections to come; what cannot be used is told in the log and changes nothing.
+    /// Reloads the certificates for new connections. On failure, logs an error and keeps the old ones.
     package func readFilesAgain() async {
         do {
             let hasAny: Bool = try await admin.certificates.reload()
@@ -94,7 +91,7 @@ package final class Node: Sendable {
         }
     }
 
-    /// Takes leave of the other nodes and of clients, lets what is under way end, and writes what is in memory.
+    /// Announces the shutdown to peers and clients, waits for work in flight, and flushes the memtables.
     package func stop() async {
         parts.log.info("Stopping")
         admin.stops()
@@ -103,7 +100,7 @@ package final class Node: Sendable {
         parts.log.info("Stopped")
     }
 
-    /// Frees the block caches of a stopped node, for a process that goes on.
+    /// Frees the block caches of a stopped node, for a process that keeps running.
     package func releaseCaches() async {
         await parts.engine.releaseCaches()
     }

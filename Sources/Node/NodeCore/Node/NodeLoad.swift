@@ -5,14 +5,14 @@ import Primitives
 import Query
 package import Storage
 
-/// How much data this node has, and that the others hear of it (`nodetool status`).
+/// Measures this node's data size and gossips it, for `nodetool status`.
 package final class NodeLoad: Sendable {
-    /// How often it is looked at; gossip carries only what differs by a hundredth, for it is a figure for people.
+    /// The sampling interval. The figure is only informational, so it is gossiped only when it changes by over 1%.
     private static let interval: Duration = .seconds(5)
 
     private let work: any BackgroundWork
 
-    /// Begins to tell the others.
+    /// Starts sampling in the background.
     init(of engine: StorageEngine, _ metadata: MetadataLog, through gossip: GossipLoop, on host: Host) {
         let time: any TimeSource = host.time
         self.work = host.background.run("tell the load", on: host.loops[0]) {
@@ -21,7 +21,7 @@ package final class NodeLoad: Sendable {
                 let byteCount: Int = await NodeLoad.byteCount(of: engine, metadata.current?.schema ?? Schema())
                 if told.map({ abs(byteCount - $0) > $0 / 100 }) ?? true {
                     told = byteCount
-                    // Cassandra's readers of this value expect a number with a point.
+                    // Cassandra tools expect this value to have a decimal point.
                     gossip.publish(.load, "\(byteCount).0")
                 }
                 do throws(CancellationError) {
@@ -36,12 +36,12 @@ package final class NodeLoad: Sendable {
         await work.wait()
     }
 
-    /// Bytes of all tables, in files and in memory.
+    /// Returns the total size of all tables, on disk and in memtables.
     package static func byteCount(of engine: StorageEngine, _ shared: Schema) async -> Int {
         var byteCount = 0
         for keyspace in LiveSchema.whole(shared).sortedKeyspaces where !keyspace.isVirtual {
             for table in keyspace.sortedTables {
-                // A table that is dropped at this moment has no load.
+                // Skip a table that is being dropped.
                 guard let statistics = try? await engine.statistics(of: table.id) else { continue }
                 byteCount += statistics.diskByteCount + statistics.memtableByteCount
             }

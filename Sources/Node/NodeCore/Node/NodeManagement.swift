@@ -5,25 +5,26 @@ package import Query
 
 /// What lets operators observe and control a node. It exists before the node starts and is closed after the node stops.
 package protocol NodeManagement: Sendable {
-    /// Where operators connect; nil when there is no admin port.
+    /// Nil if the admin port is disabled.
     var address: SocketAddress? { get }
     /// The certificates of all ports, the admin port included.
     var certificates: NodeCertificates { get }
     var stalls: LoopStalls { get }
     var slowRequests: SlowRequests { get }
 
-    /// The node can authenticate roles now.
+    /// Called once the node can authenticate roles.
     ///
-    /// - Parameter catchUp: waits for metadata that the node has heard of, and says why it has not come.
+    /// - Parameter catchUp: waits for newer metadata that the node knows to exist, and returns why if it does not
+    ///   arrive.
     func take(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
-    /// The node has all its parts now, and does not accept clients yet.
+    /// Called once all components exist, before the node accepts clients.
     func started(_ parts: Node.Parts, _ context: NodeContext, _ logs: NodeLog) async throws
-    /// Begins to record the metric history, before the node joins the ring. The node cancels the work when it stops.
+    /// Starts recording the metric history, before the node joins the ring. The node cancels the work when it stops.
     func beginHistory(of parts: Node.Parts) -> any BackgroundWork
     func schemaChanged(_ change: SchemaChange)
-    /// Begins periodic work, which the node cancels when it stops.
+    /// Starts periodic work, which the node cancels when it stops.
     func beginMaintenance(on host: Host) -> any BackgroundWork
-    /// The node begins to stop.
+    /// Called when the node starts to shut down.
     func stops()
     func close() async
 }

@@ -5,18 +5,18 @@ import Logging
 import Primitives
 import Synchronization
 
-/// How this node hears from others: the message service, the clock that it keeps, and who is told what the connections
-/// tell.
+/// The node's internode messaging: the message service, the clock that messages advance, and the listeners for
+/// connection events.
 ///
-/// The service has to be there before whoever listens to it, so the listeners come later.
+/// The service must exist before its listeners can be created, so they are attached later.
 package final class NodeMessages: Sendable {
     package let service: MessageService
-    /// The newest formats that this node knows.
+    /// The newest format version that this node supports.
     private let known: Formats
     let clock: HybridClock
     private let listeners: Listeners
 
-    /// Who wants to know; nobody before the parts exist.
+    /// The recipients of connection events; unset until those components exist.
     private final class Listeners: Sendable {
         struct Parts {
             var log: MetadataLog?
@@ -24,7 +24,7 @@ package final class NodeMessages: Sendable {
         }
 
         let parts = Mutex(Parts())
-        /// For what repeats itself with every attempt to connect, and what strangers cause.
+        /// Rate-limits security warnings, which repeat with every connection attempt and which unknown peers can cause.
         let insecurities = Mutex(LogLimiter())
         let hangUps = Mutex(HangUps())
 
@@ -32,7 +32,7 @@ package final class NodeMessages: Sendable {
         var gossip: GossipLoop? { parts.withLock(\.gossip) }
     }
 
-    /// - Parameter address: where it will listen; port 0 chooses a free one.
+    /// - Parameter address: the listen address; port 0 chooses a free port.
     init(
         _ settings: MessageSettings, _ local: LocalNode, at address: SocketAddress, _ host: Host, _ log: Logger
     ) {
@@ -61,7 +61,7 @@ package final class NodeMessages: Sendable {
             settings: settings, callbacks: callbacks)
     }
 
-    /// Begins to listen; returns where.
+    /// Starts listening, and returns the bound address.
     package func start(_ local: LocalNode) async throws -> SocketAddress {
         try await service.start()
         let address: SocketAddress = service.address ?? .loopback(port: 0)
@@ -69,7 +69,7 @@ package final class NodeMessages: Sendable {
         return address
     }
 
-    /// - Parameter written: the formats of the cluster.
+    /// - Parameter written: the format version that the cluster writes.
     func identify(
         _ local: LocalNode, at address: SocketAddress, clusterID: UUID, written: Formats = .first
     ) {
@@ -113,7 +113,7 @@ package final class NodeMessages: Sendable {
                 "A connection between nodes was refused",
                 metadata: ["address": "\(address)", "reason": "\(refusal.reason)"])
         case .insecure(let address, .hungUp):
-            // Who called has gone, or only wanted to know whether somebody listens. If it cannot agree, it says so itself.
+            // The peer went away, or was only probing the port. After a TLS mismatch it logs the problem itself.
             log.debug("A peer disconnected during the handshake", metadata: ["address": "\(address)"])
         case .insecure(let address, let fault): warn(of: fault, ["address": "\(address)"], listeners, time, log)
         case .malformed(let address, let fault):
@@ -123,7 +123,7 @@ package final class NodeMessages: Sendable {
         }
     }
 
-    /// Says that a connection is not protected as it has to be, which time does not put right.
+    /// Logs a connection security problem that will not resolve on retry.
     private static func warn(
         of fault: SecurityFault, _ place: Logger.Metadata, _ listeners: Listeners, _ time: any TimeSource, _ log: Logger
     ) {

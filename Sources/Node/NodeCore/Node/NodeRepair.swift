@@ -8,8 +8,8 @@ import Query
 package import Storage
 import Synchronization
 
-/// What a node has to keep the copies of its data equal to those of others: what it knows of the ranges, repairs that
-/// operators begin, and the one that goes on always.
+/// A node's anti-entropy components: the repair state of its ranges, repairs started by operators, and continuous
+/// repair.
 package final class NodeRepair: Sendable {
     package let watermarks: RepairWatermarks
     package let missed: MissedWrites
@@ -21,13 +21,13 @@ package final class NodeRepair: Sendable {
     private let running = Mutex<Running?>(nil)
     private let known = Mutex<Known?>(nil)
 
-    /// What there is once the node coordinates.
+    /// The components that exist once the node can coordinate.
     package struct Running: Sendable {
         package let coordinator: RepairCoordinator
         package let continuous: ContinuousRepair
     }
 
-    /// What follows from one epoch of the metadata.
+    /// The state derived from one metadata epoch.
     private struct Known {
         var epoch: UInt64
         var placementEpoch: UInt64
@@ -51,7 +51,7 @@ package final class NodeRepair: Sendable {
         self.metadata = metadata
     }
 
-    /// Reads what former processes have noted.
+    /// Loads the repair state persisted by earlier runs.
     static func open(directory: String, host: Host, local: NodeID, metadata: MetadataLog) async throws -> NodeRepair {
         try await LoopWork("open what is known of repairs", on: host.loops[0], of: host) {
             NodeRepair(
@@ -61,8 +61,8 @@ package final class NodeRepair: Sendable {
         }.value()
     }
 
-    /// A former process of this node has ended with hints that it may not have written: nobody knows of which ranges, so
-    /// all are verified before others that are due.
+    /// Called if the previous run may have ended with unwritten hints. Their ranges are unknown, so all ranges are
+    /// marked for priority verification.
     func hintsWereLost() {
         missed.noteEverything()
         missed.spread(over: present?.tables.map(\.id) ?? [])
@@ -70,8 +70,8 @@ package final class NodeRepair: Sendable {
 
     // MARK: The schema
 
-    /// All tables that the cluster shares and the present members; nil before the node is in its cluster. The first
-    /// call in an epoch also voids the watermarks that do not hold for its replicas.
+    /// The shared tables and current members; nil before the node has found its cluster. The first call in an epoch
+    /// also invalidates the watermarks that do not hold for the new replicas.
     private var present: Known? {
         guard let current = metadata.current else { return nil }
         return known.withLock { known in
@@ -113,8 +113,8 @@ package final class NodeRepair: Sendable {
         }
     }
 
-    /// This node's tokens that change replicas without waiting for a lost one. If that one returns, it may have the only
-    /// copy of acknowledged writes, so they are marked for repair.
+    /// Returns this node's tokens that change replicas without waiting for a lost replica. If that replica returns, it
+    /// may have the only copy of acknowledged writes, so the tokens are marked for repair.
     private func tokensMoving(without lost: Set<NodeID>, in placement: Placement) -> TokenRanges {
         if lost.isEmpty { return .none }
         let moving: [PlacedRange] = placement.ranges.filter { placed in
@@ -136,17 +136,16 @@ package final class NodeRepair: Sendable {
         return made
     }
 
-    /// Takes note of the present placement. Called for each one before the node acts by it: a replica that was never seen
-    /// pending would count as having joined without data.
+    /// Records the current placement. Called for each placement before the node applies it: a replica that was never
+    /// seen as pending would count as having joined without data.
     func followPlacement() { _ = present }
 
-    /// All tables that the cluster shares.
+    /// Returns all tables that the cluster shares.
     package func tables() -> [RepairTable] { present?.tables ?? [] }
 
-    /// The present members.
     package func topology() -> Topology? { present?.topology }
 
-    /// What it means for a table that this node has lost writes to it.
+    /// Classifies the consequence of losing a table's writes from the commit log.
     func logLoss(of id: UUID) -> LogLoss {
         if id == SystemTables.paxos.id { return .mended }
         if SystemTables.isOwn(id) { return .bearable }
@@ -154,7 +153,7 @@ package final class NodeRepair: Sendable {
         do throws(ReplicationError) {
             let placement: Placement = try known.topology.placement(
                 forKeyspace: table.keyspace, replication: table.replication)
-            // A ring change can leave the node alone in some ranges. The others must not pass for complete.
+            // A ring change can leave the node as the only replica of some ranges. The rest must not appear complete.
             let owned: [ReplicaSet] = placement.distinctSets.filter { $0.containsNatural(local) }
             let isAlone: Bool = !owned.isEmpty && owned.allSatisfy { $0.natural.count == 1 && !$0.omitsDead }
             return isAlone ? .final : .mended
@@ -163,17 +162,17 @@ package final class NodeRepair: Sendable {
         }
     }
 
-    /// Who has some tokens of a table; nil when not all of them have the same owners, or when that is about to change.
+    /// Returns the replicas of a token range; nil if they differ within the range or are about to change.
     private func owners(of table: UUID, _ tokens: ClosedRange<Token>) -> Set<NodeID>? {
         guard let placement = placement(of: table) else { return nil }
         guard tokens.lowerBound == tokens.upperBound else { return RepairPlan.owners(of: tokens, in: placement) }
-        // Asked for each repaired partition, so it must not scan the ring.
+        // Called for each repaired partition, so it must not scan the ring.
         let set: ReplicaSet = placement.replicas(of: tokens.lowerBound)
         return set.isSettled ? Set(set.natural) : nil
     }
 
     private func isReplica(of table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
-        // Storage refuses a table that is unknown.
+        // Storage itself rejects an unknown table.
         guard let placement = placement(of: table) else { return true }
         if tokens.lowerBound == tokens.upperBound {
             return placement.replicas(of: tokens.lowerBound).position(of: local) != nil
@@ -193,12 +192,12 @@ package final class NodeRepair: Sendable {
         if let known = present, let table = known.tables.first(where: { $0.id == definition.id }) {
             return (table.purge, known.ranges[table.keyspace] ?? .everywhere)
         }
-        // A table of this node alone.
+        // A node-local table.
         let grace = Int64(definition.options.gcGraceSeconds)
         return (TombstonePurge(definition.options.tombstoneGC, graceSeconds: grace, isReplicated: false), .local)
     }
 
-    /// What storage asks before it drops tombstones of a table.
+    /// The rule that storage consults before it purges a table's tombstones.
     var purgeRule: PurgeRule {
         { [self] definition in
             let (rule, ranges): (TombstonePurge, ReplicaRanges) = purge(of: definition)
@@ -206,9 +205,9 @@ package final class NodeRepair: Sendable {
         }
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Has this node take part in repairs, before messages come.
+    /// Registers the replica-side repair handlers. Must be called before messages arrive.
     package func register(
         _ coordination: NodeCoordination, _ engine: StorageEngine, _ messages: MessageService, _ host: Host
     ) {
@@ -223,7 +222,7 @@ package final class NodeRepair: Sendable {
         ).register(on: messages)
     }
 
-    /// Begins to verify, once the node has all its parts.
+    /// Starts the repair coordinator and continuous repair, once all components exist.
     package func begin(
         _ messages: MessageService, _ liveness: Liveness, _ host: Host, _ options: ContinuousRepair.Options
     ) {
@@ -241,7 +240,7 @@ package final class NodeRepair: Sendable {
         continuous.start()
     }
 
-    /// What people call a node: its address, with the port where several have the same one.
+    /// Returns a node's display name: its address, with the port if several nodes share the address.
     package static func name(of node: NodeID, in metadata: ClusterMetadata?) -> String {
         guard let metadata, let address = metadata.member(node)?.internode else { return node.description }
         let sameCount: Int = metadata.members.count { $0.state != .left && $0.internode.host == address.host }

@@ -2,7 +2,7 @@ import Backup
 import Storage
 
 extension NodeStart {
-    /// Prepares archiving, which has to begin before the node accepts writes.
+    /// Starts archiving, which must happen before the node accepts writes.
     func openBackups(
         _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair, _ staging: RestoreStaging
     ) async throws -> BackupService {
@@ -24,7 +24,7 @@ extension NodeStart {
         return service
     }
 
-    /// Has the node take part in backup jobs until it stops.
+    /// Starts taking part in backup jobs, until the node stops.
     func startJobs(of service: BackupService) -> BackupService {
         service.start()
         open.add(.backups) { await service.stop() }

@@ -5,14 +5,14 @@ import Environment
 import Logging
 import Query
 
-/// A new node that takes the place of a dead one: the one that its settings name, or the one that had its name.
+/// Replacing a dead node, identified either by `replace_address_first_boot` or by having the same `node_name`.
 extension NodeStart {
-    /// For so long a node of the same name has to be silent, to this one and to all others.
+    /// For how many consecutive one-second checks a node of the same name must be unreachable from all nodes.
     private static let silence = 10
-    /// For so long it is waited for that.
+    /// The maximum number of such checks.
     private static let patience = 45
 
-    /// Whether this node, if it is new, becomes a member at once: where nobody has any data yet there is none to wait for.
+    /// Returns a predicate for whether a new node may join without bootstrapping, as it may in a cluster without data.
     func mayJoinAtOnce(_ node: NodeID) throws(ConfigurationError) -> @Sendable (ClusterMetadata) -> Bool {
         let name: String = configuration.text("node_name")
         guard name.utf8.count <= Member.maximumNameByteCount else {
@@ -24,7 +24,7 @@ extension NodeStart {
         }
     }
 
-    /// The node whose place this one is to take; nil for none.
+    /// Returns the member that this node is to replace, if any.
     func deadNode(
         _ known: ClusterMetadata, _ place: Place, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
@@ -41,7 +41,7 @@ extension NodeStart {
         return member
     }
 
-    /// What only the dead node has may still be on its disk, and it could not come back once it is replaced.
+    /// Rejects replacing the only replica of some data: its disk may be intact, and a replaced node cannot return.
     static func checkCopies(
         of member: Member, called name: String, in known: ClusterMetadata
     ) throws(ConfigurationError) {
@@ -53,7 +53,7 @@ extension NodeStart {
         )
     }
 
-    /// Says when the name that this node was given is not its own.
+    /// Warns if `node_name` has no effect yet, or is not unique.
     func noteName(_ found: ClusterMetadata, _ node: NodeID) {
         let name: String = configuration.text("node_name")
         if name.isEmpty { return }
@@ -77,7 +77,7 @@ extension NodeStart {
             throw ConfigurationError("Cannot replace_address \(text) because it doesn't exist in gossip")
         }
         try check(member, called: text)
-        // Where this node itself listens nobody else does; it would only ask itself.
+        // If the member had this node's address, the ping would only reach this node.
         if member.internode != place.internode, await answers(member, place) {
             throw ConfigurationError("Cannot replace a live node: \(text) answers")
         }
@@ -98,7 +98,7 @@ extension NodeStart {
         }
     }
 
-    /// Nobody has said that the node is dead, so more is asked than one silence.
+    /// No operator has declared the node dead, so one missed response is not enough.
     private func waitUntilSilent(
         _ member: Member, called name: String, _ place: Place, _ ring: RingOperations
     ) async throws {
@@ -119,7 +119,7 @@ extension NodeStart {
             _ = try await place.messages.service.request(.ping, [], to: member.id, timeout: .seconds(2))
             return true
         } catch .refused(_, let code, _) {
-            // At an address that somebody else has by now, nobody of that id answers.
+            // A `wrongNode` rejection means that a different node now has the address.
             return code != TransportFailure.refusedConnection + UInt16(HandshakeRefusal.wrongNode)
         } catch { return false }
     }

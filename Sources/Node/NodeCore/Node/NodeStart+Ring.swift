@@ -9,12 +9,12 @@ import Primitives
 import Query
 import Storage
 
-/// How a node comes into the ring, and what it does when it has gone.
+/// Joining and leaving the ring.
 extension NodeStart {
-    /// For how long a node waits for its turn, while others join.
+    /// How long a node waits for its turn while other nodes join.
     private static let turnTimeout: Duration = .seconds(3_600)
 
-    /// What changes the ring, and has this node do its part in changes of others.
+    /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
         _ local: LocalNode, _ place: Place, _ data: DataParts, _ streams: NodeStreams, _ repair: NodeRepair
     ) -> RingOperations {
@@ -41,7 +41,7 @@ extension NodeStart {
         parts.commonFormats = { [metadata = place.metadata, gossip = data.gossip] nodes in
             guard let present = metadata.current else { return .first }
             let standing = UpgradeStanding(present, told: await gossip.endpoints()) { _ in true }
-            // A node that has not been heard from is refused for that, and not for its release.
+            // A node without gossip state is rejected for being unreachable, not for its release.
             return standing.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
         parts.repairTables = { repair.tables() }
@@ -50,7 +50,7 @@ extension NodeStart {
         return ring
     }
 
-    /// What brings ranges of tables from node to node.
+    /// Creates the streaming components.
     func makeStreams(
         _ local: LocalNode, _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
     ) -> NodeStreams {
@@ -83,7 +83,7 @@ extension NodeStart {
             applied: applied, holds: repair.watermarks.holds, host: host)
     }
 
-    /// Returns once this node owns its tokens, with their data.
+    /// Returns once this node owns its tokens and has their data.
     func takeTokens(_ local: LocalNode, _ place: Place, _ ring: RingOperations, _ changes: NodeChanges) async throws {
         let id = NodeID(local.hostID)
         guard let known = place.metadata.current else { throw MetadataFailure.notStarted }
@@ -95,7 +95,7 @@ extension NodeStart {
             // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
             if !streams || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
             let change: UUID = try await join(local, place, ring, known, replacing: replaced)
-            // One may have ended while the node waited for its turn.
+            // A truncation may have finished while the node waited for its turn.
             if !streams { try await changes.inheritTruncations(of: known.schema) }
             end = try await ring.end(of: change)
         case .joining:
@@ -132,7 +132,7 @@ extension NodeStart {
             within: NodeStart.turnTimeout
         ) { before in
             if let replaced {
-                // Another node may have begun to replace the other replica meanwhile.
+                // Another node may have started replacing the other replica in the meantime.
                 if isByName { try NodeStart.checkCopies(of: replaced, called: entry.name, in: before) }
                 return before.member(replaced.id)?.tokens ?? []
             }
@@ -152,7 +152,7 @@ extension NodeStart {
     }
 }
 
-/// What a node does before it goes for good: whatever it keeps for others has to be theirs.
+/// Delivers the hints and batch log entries of a decommissioning node before it leaves.
 actor Departure {
     private let local: NodeID
     private let metadata: MetadataLog
@@ -164,16 +164,16 @@ actor Departure {
     private let log: Logger
     private var isLeaving = false
     private var isRefusing: Bool = false
-    /// The fewest bytes of hints that have waited, and until when progress is waited for.
+    /// The smallest hint backlog seen so far in bytes, and the deadline for further progress.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
     private var leastBatchCount: Int = .max
-    /// When that minimum was reached, in microseconds since 1970. Deliveries from files that existed then are progress.
+    /// When that minimum was reached, in Unix microseconds. Deliveries from files that existed then count as progress.
     private var sinceMicroseconds: Int64 = 0
 
-    /// For how long the others are waited for while they take nothing of what is theirs.
+    /// How long to wait without progress, in nanoseconds.
     private static let patience: UInt64 = 30_000_000_000
-    /// The same for the hints that were accepted last.
+    /// The same for the final hints, once new ones are rejected.
     private static let lastPatience: UInt64 = 5_000_000_000
 
     init(
@@ -190,7 +190,7 @@ actor Departure {
         self.log = log
     }
 
-    /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
+    /// Continues the drain, and returns what is still pending; nil if nothing is, or delivery has stalled.
     func takeLeave() async -> String? {
         await batches.replay()
         if !isLeaving { (wait, leastBatchCount, isRefusing) = ((.max, 0), .max, false) }
@@ -198,7 +198,7 @@ actor Departure {
         await delivery.leave(to: successor)
         if let obstacle = await remaining() { return obstacle }
         guard isLeaving, !isRefusing, metadata.current?.change(of: local)?.isAborting == false else { return nil }
-        // Nobody would deliver a later hint. Refusing from the start would make two leaving nodes wait for each other.
+        // A later hint would never be delivered. Rejecting from the start would deadlock two leaving nodes.
         isRefusing = true
         hints.setRefusing(true)
         sinceMicroseconds = host.time.wallMicroseconds
@@ -216,7 +216,7 @@ actor Departure {
         if let batchCount, batchCount < leastBatchCount {
             (leastBatchCount, wait.endNanoseconds) = (batchCount, now &+ Departure.patience)
         }
-        // The bytes fall only when a whole file is done, which can take much longer. New hints come for as long as clients do.
+        // The size drops only when a whole file is done, which can take much longer. Clients keep adding new hints.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
         if byteCount < wait.least { sinceMicroseconds = host.time.wallMicroseconds }
@@ -235,7 +235,7 @@ actor Departure {
         return nil
     }
 
-    /// It keeps what it has for those it is for.
+    /// Cancels the drain. Hints are kept for their original targets again.
     func stay() async {
         guard isLeaving else { return }
         isLeaving = false
@@ -243,7 +243,7 @@ actor Departure {
         await delivery.leave(to: nil)
     }
 
-    /// Who takes the hints for nodes that are down: one that is up, of this datacenter if there is one.
+    /// The live node that takes over the hints for down nodes, preferably in this datacenter.
     private var successor: NodeID? {
         let members: [Member] = metadata.current?.members ?? []
         let datacenter: String = members.first { $0.id == local }?.datacenter ?? ""

@@ -11,12 +11,12 @@ import Query
 import Storage
 import Views
 
-/// How a node opens what it has stored, and what follows when its disk fails.
+/// Opening storage, and handling disk failures.
 extension NodeStart {
     private static let fillingPatience: Duration = .seconds(2)
     private static let fillingPause: Duration = .milliseconds(20)
 
-    /// Opens storage by one value of the metadata: between two, a restored table could be neither staged nor published.
+    /// Opens storage from one metadata version. Across two, a restored table could be neither staged nor published.
     func openTables(
         _ local: LocalNode, _ place: Place, _ repair: NodeRepair
     ) async throws -> (Schema, StorageEngine, RestoreStaging) {
@@ -29,13 +29,13 @@ extension NodeStart {
         return (schema, engine, staging)
     }
 
-    /// - Parameter metadata: what the schema comes from.
+    /// - Parameter metadata: the source of `schema`.
     private func openStorage(
         _ schema: Schema, _ repair: NodeRepair, _ metadata: ClusterMetadata?
     ) async throws -> StorageEngine {
         let formats: Formats = metadata?.formats ?? .first
         var tables: [TableDefinition] = try metadata?.stagingTables() ?? []
-        // Change logs become incomplete even without other replicas, so that no reader passes their gap.
+        // Change logs are marked incomplete even without other replicas, so that no reader skips over the gap.
         let alwaysMarked: Set<UUID> = Set(tables.map(\.id)).union(schema.changeFeeds.map(\.log.id))
         var unlogged: [UUID] = []
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
@@ -49,7 +49,7 @@ extension NodeStart {
         options.writesRecords = formats >= .storageRecords
         options.hasIncrementalBackups = configuration.boolean("incremental_backups")
         options.truncationTimes = try await openTruncations().all
-        // Nobody misses the writes of a table that was dropped, or traces and the repair history.
+        // Losing the writes of a dropped table, traces or the repair history is harmless.
         let needed: Set<UUID> = Set(tables.map(\.id))
         let expendable: Set<UUID> = Set(tables.filter { SystemKeyspaceNames.isReplicated($0.keyspace) }.map(\.id))
         let engine = try await StorageEngine.open(
@@ -63,7 +63,7 @@ extension NodeStart {
         for id in unlogged { try await engine.setLogged(false, table: id) }
         let counters: [UUID] = tables.filter(\.isCounter).map(\.id)
         if !options.writesRecords {
-            // These formats do not record the counter id, and the host id may have a stale count.
+            // These formats do not record the counter ID, and the host ID may have a stale count.
             try await engine.renewLossSalts(of: counters)
         } else if engine.wasInterrupted {
             // The last process may have run with another `durable_writes` or `commitlog_sync`.
@@ -89,7 +89,7 @@ extension NodeStart {
         return times
     }
 
-    /// Removes the tables that were dropped while this node was down. What fails is tried again at the next start.
+    /// Removes the tables that were dropped while this node was down. Failures are retried at the next startup.
     private func dropOrphans(_ engine: StorageEngine, _ cluster: UUID, _ epoch: UInt64) async {
         let log: Logger = logs.logger("storage")
         do throws(StorageError) {
@@ -121,7 +121,7 @@ extension NodeStart {
     ) -> DamageMender {
         let (health, condition): (StorageHealth, ConditionKeeper) = (streams.engine.health, data.condition)
         storage.whenDamageChanges { [weak health, weak views] in
-            // Shards report from their own threads: the last one to note must have seen the last change.
+            // Shards report from their own threads, so repeat until the published reason reflects the latest change.
             func reason(_ health: StorageHealth) -> String? {
                 let isFilling: Bool = health.setAside.allSatisfy {
                     $0.gainedSeconds != nil || $0.incompleteRanges.isEmpty
@@ -171,8 +171,8 @@ extension NodeStart {
         storage.whenLost { parts.mender.begin($0) }
     }
 
-    /// Gives self-healing a moment for the ranges that this node has gained without streaming. A small keyspace is then
-    /// complete before clients come, and a large one does not delay the start further.
+    /// Briefly waits for self-healing to fill the ranges that this node gained without streaming. A small keyspace is
+    /// then complete before clients connect, and a large one does not delay startup further.
     func fillGainedRanges(_ parts: Node.Parts) async throws {
         func isFilling() -> Bool { parts.engine.health.setAside.contains { $0.gainedSeconds != nil } }
         guard isFilling() else { return }
@@ -182,7 +182,7 @@ extension NodeStart {
         }
     }
 
-    /// Has damaged files mended, and does what `commit_failure_policy` wants once the commit log has failed for good.
+    /// Starts healing corrupt files, and applies `commit_failure_policy` if the commit log fails permanently.
     func watchStorage(_ parts: Node.Parts) {
         watchGuardrails(parts)
         storage.whenLost { parts.mender.begin($0) }
@@ -202,7 +202,7 @@ extension NodeStart {
 }
 
 extension Node.Parts {
-    /// Says why a starting node must not accept clients yet, if that is because of stale rows.
+    /// The reason why a starting node must not accept clients yet, if stale rows are the cause.
     package var staleRowsWait: String? {
         let applied: AppliedEpoch = coordination.parts.applied
         guard applied.epoch == 0, metadata.current?.missed.of(NodeID(local.hostID)).isEmpty == false else { return nil }
@@ -212,7 +212,7 @@ extension Node.Parts {
 }
 
 extension SSTableForm {
-    /// What all nodes of a cluster can read that writes some formats.
+    /// The newest SSTable format that all nodes can read at the cluster's format version.
     init(_ formats: Formats) {
         self = formats >= .packedFiles ? .packed : .first
     }

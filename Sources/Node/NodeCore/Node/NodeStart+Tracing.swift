@@ -1,7 +1,7 @@
 import Query
 
 extension NodeStart {
-    /// Has traces brought to a collector, where the configuration names one.
+    /// Exports traces to a collector, if one is configured.
     func exportTraces(of context: NodeContext) async throws {
         let text: String = configuration.text("tracing_endpoint")
         guard !text.isEmpty else { return }

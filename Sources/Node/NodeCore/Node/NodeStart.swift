@@ -12,22 +12,22 @@ import Query
 import Storage
 import Views
 
-/// The start of a node, step by step.
+/// The startup sequence of a node.
 struct NodeStart {
     let configuration: NodeConfiguration
     let host: Host
     let logs: NodeLog
     let log: Logger
-    /// Is told when the node is to be started again.
+    /// Called when the node needs to be restarted.
     let startAgain: (@Sendable () -> Void)?
     let storage: StorageWatch
-    /// What is open by now.
+    /// The components opened so far.
     let open = OpenParts()
 
-    /// For how long a node looks for its cluster before it gives up.
+    /// How long a node looks for its cluster before startup fails.
     private static let joinTimeout: Duration = .seconds(60)
 
-    /// Ends the process; nil when there is none of its own.
+    /// Terminates the process; nil if the node does not have its own process.
     let die: (@Sendable () -> Void)?
 
     init(
@@ -43,7 +43,7 @@ struct NodeStart {
         self.storage = StorageWatch(logs.logger("storage"), host.time)
     }
 
-    /// - Parameter admin: is told when the node has started.
+    /// - Parameter admin: notified when the node has started.
     func run(_ admin: any NodeManagement, _ makeTransport: ClientTransport.Factory) async throws -> Node {
         admin.stalls.watch(host, log)
         do {
@@ -95,7 +95,7 @@ struct NodeStart {
                 changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
-        // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
+        // Before gossip, so that no peer sees this node as up without also seeing that it is incomplete.
         let mender: DamageMender = makeMender(streams, data, repair, views, ring.confidence)
         await beginGossip(data, place, watch)
         let clocks = try await watchClocks(local, place, data.condition)
@@ -116,7 +116,7 @@ struct NodeStart {
         try await changes.start(schema)
     }
 
-    /// Takes the node's token ranges, and lets clients in.
+    /// Acquires the node's token ranges, and starts accepting clients.
     private func serve(
         _ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement, _ context: NodeContext, _ changes: NodeChanges
     )
@@ -142,7 +142,7 @@ struct NodeStart {
             ])
     }
 
-    /// Makes the folder this node's own, before anything is written there or said to other nodes in its name.
+    /// Locks the data directory, before anything is written to it or sent to peers under its identity.
     private func takeFolder(_ folder: String) async throws {
         if folder.isEmpty {
             throw ConfigurationError(
@@ -177,7 +177,7 @@ struct NodeStart {
         try await beginViews(parts)
     }
 
-    /// Begins what goes on beside the requests of clients for as long as the node runs.
+    /// Starts the background tasks that run for the life of the node.
     private func begin(_ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement) -> Node {
         parts.repair.begin(place.messages.service, parts.gossip.liveness, host, configuration.continuousRepair)
         let load = NodeLoad(of: parts.engine, place.metadata, through: parts.gossip, on: host)
@@ -204,7 +204,7 @@ struct NodeStart {
         return Node(parts, admin, open)
     }
 
-    /// Lets operators see the node, and what it is doing before it takes clients.
+    /// Connects the admin service, so that operators can observe the node before it accepts clients.
     private func tell(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
         context.runBackup = { [backups = parts.backups] plan, request in
             try await BackupCommands(backups, request.login?.actor).execute(plan, request.cancellation)
@@ -236,7 +236,7 @@ struct NodeStart {
 
     // MARK: The cluster
 
-    /// Where this node stands among the others.
+    /// This node's addresses, messaging and metadata as a member of the cluster.
     struct Place {
         let messages: NodeMessages
         let metadata: MetadataLog
@@ -298,7 +298,7 @@ struct NodeStart {
             seeds: { await seeds.resolve() }, timeout: NodeStart.joinTimeout, hasData: hasData,
             joins: joinsAtOnce)
         if found.member(NodeID(local.hostID)) != nil {
-            // Whoever is behind what this node knew when it stopped has missed where data has moved.
+            // A peer that is behind the placement this node knew when it stopped has missed data movements.
             await messages.service.requirePlacement(of: found.placementEpoch)
         }
         noteName(found, NodeID(local.hostID))
@@ -318,7 +318,7 @@ struct NodeStart {
             listening, configuration.text("broadcast_rpc_address"), setting: "broadcast_rpc_address", host)
     }
 
-    /// What brings data to other nodes and takes theirs.
+    /// The components that exchange data with peers.
     struct DataParts {
         let coordination: NodeCoordination
         let gossip: GossipLoop
@@ -376,7 +376,7 @@ struct NodeStart {
             changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
     }
 
-    /// Knows how this node's clock stands among the others before clients come.
+    /// Measures this node's clock skew against its peers before clients connect.
     private func watchClocks(
         _ local: LocalNode, _ place: Place, _ condition: ConditionKeeper
     ) async throws -> ClockWatch {
@@ -460,7 +460,7 @@ struct NodeStart {
         }
     }
 
-    /// Lets clients in, and says so; keeps them out once the node is out of the ring.
+    /// Opens the client port and gossips readiness. Closes the port again once the node has left the ring.
     private func openDoor(_ parts: Node.Parts, _ place: Place) async throws {
         do {
             try await parts.group.run(on: 0) { executor in try await executor.restoreStatements() }

@@ -6,8 +6,7 @@ import Environment
 import Primitives
 package import Storage
 
-/// How ranges of tables come to this node and go from it, for changes of the ring: keyspaces become the tables that they
-/// have now.
+/// Streams ranges to and from this node for ring changes, resolving each keyspace to the tables that it currently has.
 package struct NodeStreams: RangeReceiver, RangeKeeper {
     package let source: StreamSource
     package let receiver: StreamReceiver
@@ -61,12 +60,12 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
         let runs: [ClosedRange<Token>] = tables(of: keyspace, current.schema).flatMap {
             engine.health.incompleteRanges(of: $0).runs
         }
-        // Storage may not have been told of missed ranges yet.
+        // Missed ranges may not be marked in storage yet.
         return RangeSet(runs.filter { $0.upperBound > .minimum }.map { RingRange($0) }).union(
             current.missed[keyspace, local])
     }
 
-    /// A stream takes a table that storage does not have for a dropped one, and skips it.
+    /// A stream would treat a table that storage does not have yet as dropped, and skip it.
     private func waitForTables(of schema: Schema) async throws {
         if applied.epoch >= schema.epoch { return }
         let work = LoopWork<Bool, any Error>("wait for the schema", on: host.loops[0], of: host) { [applied, host] in
@@ -90,7 +89,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
             do {
                 try await engine.setOwnedRanges(ranges, tables: tables(of: keyspace.name, schema))
             } catch {
-                // The node is stopping; what it keeps is said again at its next start.
+                // The node is stopping. The owned ranges are set again at the next startup.
             }
         }
     }

@@ -1,10 +1,9 @@
 import Synchronization
 
-/// What a node has open, and how each part of it is closed. A start that fails halfway closes what it has opened, as a stop
-/// does.
+/// The open components of a node, and how to close each. Used both for shutdown and to clean up after a failed startup.
 final class OpenParts: Sendable {
-    /// In the order in which they are closed: what clients have under way still needs the other nodes, which let go of this
-    /// one when its gossip says goodbye; and all that writes ends before the storage.
+    /// In shutdown order. In-flight client requests still need the peers, which disconnect once gossip announces the
+    /// shutdown. Everything that writes stops before storage.
     enum Part: Int, CaseIterable {
         case guardrails
         case history, chores, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery, ring,
@@ -18,7 +17,7 @@ final class OpenParts: Sendable {
         closings.withLock { $0[part] = close }
     }
 
-    /// Closes all that is open, once.
+    /// Closes each open component once.
     func close() async {
         for part in Part.allCases {
             let close: (@Sendable () async -> Void)? = closings.withLock { $0.removeValue(forKey: part) }

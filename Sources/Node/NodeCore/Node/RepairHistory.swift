@@ -7,16 +7,16 @@ import Primitives
 import Query
 import Synchronization
 
-/// Writes down a repair that an operator has asked for, for the whole cluster to see:
-/// `system_distributed.parent_repair_history` has a row for it, `repair_history` one for each of its ranges.
+/// Records a repair started by an operator. `system_distributed.parent_repair_history` gets one row for the repair, and
+/// `repair_history` one for each of its ranges.
 ///
-/// It is for people and their tools to read. A repair neither fails nor waits long when it cannot be written.
+/// The history is only informational. A repair neither fails nor waits long if it cannot be written.
 package final class RepairHistory: Sendable {
     private struct State {
         /// The IDs of tables, by range.
         var requested: [String: Set<UUID>] = [:]
         var repaired: [String: Set<UUID>] = [:]
-        /// In a row.
+        /// The number of consecutive failed writes.
         var failureCount = 0
     }
 
@@ -32,7 +32,7 @@ package final class RepairHistory: Sendable {
     private static let failure =
         "UPDATE system_distributed.parent_repair_history SET finished_at = ?, successful_ranges = ?, "
         + "exception_message = ?, exception_stacktrace = ? WHERE parent_id = ?"
-    /// After so many writes that failed no more are tried for ranges.
+    /// After this many consecutive failures, no more per-range rows are written.
     private static let failureLimit = 3
 
     private let group: ShardGroup
@@ -40,11 +40,11 @@ package final class RepairHistory: Sendable {
     private let host: Host
     private let local: NodeID
     private let isKept: Bool
-    /// When the repair began.
+    /// The placement epoch when the repair started.
     private let placementEpoch: UInt64?
     private let state = Mutex(State())
 
-    /// What only looks leaves no history.
+    /// Preview repairs are not recorded.
     package init(_ parts: Node.Parts, _ options: RepairOptions) {
         self.group = parts.group
         self.metadata = parts.metadata
@@ -56,7 +56,7 @@ package final class RepairHistory: Sendable {
 
     // MARK: The repair
 
-    /// The repair has begun.
+    /// Records the start of the repair.
     package func begin(_ report: RepairReport, _ plan: RepairPlan) {
         guard isKept else { return }
         state.withLock { state in
@@ -78,10 +78,10 @@ package final class RepairHistory: Sendable {
         }
     }
 
-    /// All of it has ended.
+    /// Records the end of the repair.
     package func finish(_ report: RepairReport) async {
         guard isKept else { return }
-        // A range is successful only once all its tables are repaired, on its present replicas.
+        // A range is successful only once all its tables are repaired on its current replicas.
         let hasSameReplicas: Bool = metadata.current?.placementEpoch == placementEpoch
         let ended: State = state.withLock { $0 }
         let repaired: Set<String> = Set(
@@ -103,9 +103,9 @@ package final class RepairHistory: Sendable {
             RepairHistory.failure, common + [RepairHistory.text(message), RepairHistory.text(failures), id])
     }
 
-    // MARK: Its ranges
+    // MARK: Ranges
 
-    /// One range has ended.
+    /// Records the result of one range.
     package func note(_ range: RepairedRange) async {
         guard isKept else { return }
         let target: RepairTarget = range.target
@@ -149,7 +149,7 @@ package final class RepairHistory: Sendable {
 
     // MARK: Writing
 
-    /// False when it could not be written.
+    /// Returns false if the write failed.
     @discardableResult
     private func write(_ text: String, _ values: [TermValue]) async -> Bool {
         do {
@@ -159,7 +159,7 @@ package final class RepairHistory: Sendable {
             }
             return true
         } catch {
-            // What the repair has done it has done.
+            // The repair itself is unaffected.
             return false
         }
     }
@@ -178,7 +178,7 @@ package final class RepairHistory: Sendable {
         .bytes(withUnsafeBytes(of: (microseconds / 1_000).bigEndian) { Array($0) })
     }
 
-    /// By the names that Cassandra has for them.
+    /// Encodes the options under Cassandra's names.
     private static func options(_ options: RepairOptions) -> TermValue {
         let named: [(String, String)] = [
             ("parallelism", options.parallelism.rawValue), ("primaryRange", String(options.isPrimaryOnly)),

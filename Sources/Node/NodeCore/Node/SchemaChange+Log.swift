@@ -2,7 +2,7 @@ package import CQL
 package import Logging
 
 extension SchemaChange {
-    /// What has changed, for the log.
+    /// Describes the change for the log.
     package var metadata: Logger.Metadata {
         var values: Logger.Metadata = ["change": "\(change.rawValue)", "keyspace.name": "\(keyspace)"]
         switch target {

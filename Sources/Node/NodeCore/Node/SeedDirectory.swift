@@ -3,9 +3,9 @@ import Environment
 import Logging
 import Synchronization
 
-/// The setting `seeds`: names that are resolved anew each time somebody wants to know where other nodes may be.
+/// Resolves the `seeds` setting, again on each request for the seed addresses.
 ///
-/// A name that has no address now is passed over with a warning, since the others may do, and may have one later.
+/// A name that does not resolve is skipped with a warning: the other seeds may suffice, and it may resolve later.
 final class SeedDirectory: Sendable {
     private struct State {
         var latest = SeedAddresses([])
@@ -17,7 +17,7 @@ final class SeedDirectory: Sendable {
     private let log: Logger
     private let state = Mutex(State())
 
-    /// - Throws: `ConfigurationError` when an entry is none.
+    /// - Throws: `ConfigurationError` if an entry is invalid.
     init(_ configuration: NodeConfiguration, _ host: Host, _ log: Logger) throws {
         self.entries = try NodeAddresses.seeds(
             configuration.text("seeds"), standardPort: configuration.integer("storage_port"))
@@ -25,16 +25,16 @@ final class SeedDirectory: Sendable {
         self.log = log
     }
 
-    /// The addresses that were found last.
+    /// The most recently resolved addresses.
     var latest: [SocketAddress] { state.withLock { $0.latest.addresses } }
 
-    /// All addresses of all names.
+    /// Resolves all seeds.
     func resolve() async -> SeedAddresses {
         var found = SeedAddresses([])
         for (name, port) in entries {
             do throws(NetworkError) {
                 let all: [SocketAddress] = try await host.network.resolve(name, port: UInt16(clamping: port))
-                // Of a name that stands for the same nodes twice, one kind of address is enough.
+                // Prefer IPv4, since a dual-stack name lists the same nodes twice.
                 let short: [SocketAddress] = all.filter { $0.host.count == 4 }
                 for address in short.isEmpty ? all : short where !found.addresses.contains(address) {
                     found.addresses.append(address)

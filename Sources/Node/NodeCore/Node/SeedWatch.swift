@@ -4,8 +4,8 @@ import Environment
 import Logging
 import Primitives
 
-/// Asks the seeds again while this node sees too few of the others: they may all have other addresses now, or have a
-/// cluster beside which this node has founded one. And until each has answered once: one may belong to another cluster.
+/// Polls the seeds while this node sees too few peers: their addresses may all have changed, or this node may have
+/// founded a separate cluster. Also polls until each seed has responded once, since one may belong to another cluster.
 struct SeedWatch: Sendable {
     let metadata: MetadataLog
     let liveness: Liveness
@@ -13,7 +13,7 @@ struct SeedWatch: Sendable {
     let host: Host
     let condition: ConditionKeeper
     let log: Logger
-    /// Is told that the node is to start again, to join the cluster that its seeds have.
+    /// Called when the node must restart in order to join its seeds' cluster.
     let startAgain: (@Sendable () -> Void)?
 
     private static let pause: Duration = .seconds(2)
@@ -27,7 +27,7 @@ struct SeedWatch: Sendable {
         var pause: Duration = SeedWatch.pause
         var reported: Set<UUID> = []
         var refused: Set<SocketAddress> = []
-        // Each is asked until it has answered once; with the answer comes all that the cluster knows.
+        // Normally a seed is asked only until it responds, because the response carries the full cluster metadata.
         var answered: Set<SocketAddress> = []
         var haveAllAnswered = false
         while true {
@@ -68,7 +68,7 @@ struct SeedWatch: Sendable {
                         "other.cluster.id": "\(other.clusterID)",
                     ])
             }
-            // Whoever has moved is to be found in seconds.
+            // No backoff while peers are missing: a node with a new address must be found within seconds.
             pause = isLost && !present.isUnused ? SeedWatch.pause : min(pause * 2, SeedWatch.longestPause)
         }
     }

@@ -6,10 +6,10 @@ import Query
 import Storage
 import Synchronization
 
-/// Hears what storage does that no request hears of: writes it to the log, each thing of each table once in a while, and
-/// carries out `commit_failure_policy` when the commit log has failed for good.
+/// Logs background storage events, rate-limited per kind and table, and triggers `commit_failure_policy` when the
+/// commit log fails permanently.
 final class StorageWatch: Sendable {
-    /// What is said again is said this often.
+    /// The minimum interval between repeats of a message.
     private static let intervalNanoseconds: UInt64 = 60_000_000_000
     private static let limiterCountLimit = 1_024
 
@@ -20,7 +20,7 @@ final class StorageWatch: Sendable {
         var whenRefusing: (@Sendable (StorageError?) -> Void)?
         var whenLost: (@Sendable (SetAsideFile) -> Void)?
         var whenDamageChanges: (@Sendable () -> Void)?
-        /// What was lost before anybody listened.
+        /// Losses reported before `whenLost` was set.
         var lost: [SetAsideFile] = []
     }
 
@@ -33,7 +33,7 @@ final class StorageWatch: Sendable {
         self.time = time
     }
 
-    /// Has `act` called once when the log fails for good; at once when it has failed already.
+    /// Calls `act` once when the commit log fails permanently, or immediately if it already has.
     func whenLogFails(_ act: @escaping @Sendable () -> Void) {
         let hasFailed: Bool = state.withLock { state in
             state.whenLogFails = act
@@ -42,13 +42,13 @@ final class StorageWatch: Sendable {
         if hasFailed { act() }
     }
 
-    /// Has `act` told why writes are refused, and nil when they are taken again; at once when they are refused already.
+    /// Calls `act` with the reason when writes are rejected, immediately if they already are, and with nil on recovery.
     func whenRefusing(_ health: StorageHealth, _ act: @escaping @Sendable (StorageError?) -> Void) {
         state.withLock { $0.whenRefusing = act }
         if let reason = health.refusal { act(reason) }
     }
 
-    /// Has `act` called for each damaged file once it is known what it has lost, also for former ones.
+    /// Calls `act` for each corrupt file once its lost ranges are known, including files reported earlier.
     func whenLost(_ act: @escaping @Sendable (SetAsideFile) -> Void) {
         let former: [SetAsideFile] = state.withLock { state in
             state.whenLost = act
@@ -58,7 +58,7 @@ final class StorageWatch: Sendable {
         for file in former { act(file) }
     }
 
-    /// Has `act` called now, and whenever the set of incomplete ranges may have changed.
+    /// Calls `act` now, and whenever the set of incomplete ranges may have changed.
     func whenDamageChanges(_ act: @escaping @Sendable () -> Void) {
         state.withLock { $0.whenDamageChanges = act }
         act()
@@ -197,7 +197,7 @@ final class StorageWatch: Sendable {
 }
 
 extension Node.Parts {
-    /// Leaves clients and the other nodes, for good; operators can still ask the node.
+    /// Permanently stops the native transport and gossip. The admin port stays available.
     func leaveService() async {
         gossip.publish(.nativeReady, "false")
         await door.close()

@@ -4,7 +4,7 @@ import Environment
 import Logging
 import Primitives
 
-/// Takes the cluster on to newer formats once all of its nodes know them, and says before what cannot be taken back after.
+/// Upgrades the cluster's format version once all nodes support it, and announces this irreversible step in advance.
 struct UpgradeWatch {
     private let parts: Node.Parts
     private let log: Logger
@@ -21,8 +21,8 @@ struct UpgradeWatch {
         parts.host.background.run("watch upgrades", on: parts.host.loops[0]) { await run() }
     }
 
-    /// The hour is counted on this node's monotonic clock, from when it has seen the last start: a clock that is set ahead must
-    /// not take the way back away.
+    /// `upgrade_delay` runs on this node's monotonic clock, from when it saw the last node start. A wall clock that
+    /// jumps ahead must not cut the rollback window short.
     private func run() async {
         var seen: (due: Int64, at: UInt64)?
         while true {
@@ -55,7 +55,7 @@ struct UpgradeWatch {
         do {
             _ = try await parts.metadata.change(timeout: UpgradeWatch.patience) { standing.goingOn(from: $0) }
         } catch {
-            // Without a majority nothing is decided; it is tried again.
+            // There may be no majority. The next iteration retries.
         }
     }
 }
@@ -63,7 +63,7 @@ struct UpgradeWatch {
 extension Node.Parts {
     package var upgradeDelay: Duration { configuration.duration("upgrade_delay") }
 
-    /// How far the cluster is with an upgrade, as this node sees it.
+    /// Returns the cluster's upgrade status as this node sees it.
     package func standing(_ metadata: ClusterMetadata) async -> UpgradeStanding {
         let liveness: Liveness = gossip.liveness
         return UpgradeStanding(metadata, told: await gossip.endpoints()) {

@@ -3,7 +3,7 @@ package import DataModel
 package import Environment
 package import Query
 
-/// A request of the general path from when its bytes came until it is answered.
+/// A request on the general path, from its arrival until its response.
 ///
 /// Confined to the loop of its session; `Sendable` is unchecked for that reason.
 package final class RunningRequest: RunningStatement, @unchecked Sendable {
@@ -14,20 +14,19 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
     let kind: Kind
     let number: UInt64
     package let arrivedNanoseconds: UInt64
-    /// Nil while it waits for its turn.
+    /// Nil while the request is queued.
     var beganNanoseconds: UInt64?
-    /// What the client wants; empty before that is read.
+    /// The statement text; empty until the request is decoded.
     var text = ""
-    /// Where it came from.
     package internal(set) var client: SocketAddress?
-    /// Its statements, as far as they are known: one, or those of a batch.
+    /// The statements resolved so far: one, or those of a batch.
     var statements: [PreparedStatement] = []
     package internal(set) var login: Login?
     package internal(set) var consistency: Consistency?
     package internal(set) var cancellation: ReadCancellation?
     /// Whether the hot path has already charged it to the rate limits.
     package var isCharged: Bool = false
-    /// Where the response is still owed. Cancelling sends it at once, since the read may be waiting for a replica.
+    /// Set while the response is pending. Cancelling responds immediately, since the read may be waiting for a replica.
     package var recipient: (connection: any CancellationRecipient, stream: Int16)?
 
     private static let textByteCount: Int = 4_096
@@ -69,7 +68,7 @@ package protocol CancellationRecipient: AnyObject {
     func answerCancelled(_ stream: Int16)
 }
 
-/// A request that is being worked on, as `system_views.queries` shows it.
+/// A request in progress, as `system_views.queries` shows it.
 package struct RequestInProgress: Sendable, Hashable {
     package let number: UInt64
     package let queuedMicroseconds: Int

@@ -2,10 +2,10 @@ import Environment
 import Primitives
 import Query
 
-/// The requests that one shard is working on. Confined to its loop.
+/// The requests in progress on one shard. Confined to its loop.
 final class RunningRequests: StatementRegistry {
     var byNumber: [UInt64: RunningRequest] = [:]
-    /// Differs for each node, shard and start.
+    /// The base of the request IDs, unique to each node, shard and process start.
     private let origin: UUID
 
     init(_ executor: ShardExecutor) {
@@ -13,7 +13,7 @@ final class RunningRequests: StatementRegistry {
         self.origin = .named(digest: MD5.digest(Array(name.utf8)))
     }
 
-    /// Leaves out requests that have not begun, whose role and text are not known yet.
+    /// Excludes requests that have not started, whose role and text are not known yet.
     var statements: [(id: UUID, statement: any RunningStatement)] {
         byNumber.values.filter { !$0.text.isEmpty }.sorted { $0.number < $1.number }.map { request in
             (UUID(high: origin.high, low: origin.low ^ request.number), request)

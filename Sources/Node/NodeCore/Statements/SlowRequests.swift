@@ -4,25 +4,24 @@ package import Primitives
 import Query
 import Synchronization
 
-/// Requests with the same statement that took long: how many, and where the time of the longest went.
+/// The slow executions of one statement: their count, and a time breakdown of the slowest.
 package struct SlowRequest: Sendable {
-    /// Of the last one.
+    /// When the latest execution finished.
     package var endedMilliseconds: Int64
     package var count = 1
     package let durationNanoseconds: UInt64
-    /// Without its values.
+    /// The statement without its values.
     package let statement: String
-    /// Of what was read or written, where the statement does not say it.
+    /// The table, if `statement` does not name it.
     package var table: UUID?
     package let client: String
-    /// Before its turn came.
     let queuedNanoseconds: UInt64
-    /// What kept its shard from it meanwhile.
+    /// The work that stalled its shard in the meantime.
     let busyWith: [LoopStalls.Share]
-    /// Rows of the answer; nil where there are none.
+    /// The number of rows in the result; nil if the result is not of rows.
     package let rowCount: Int?
 
-    /// Where the time went, in words.
+    /// A readable breakdown of where the time went.
     package var reason: String {
         func milliseconds(_ nanoseconds: UInt64) -> String { "\(nanoseconds / 1_000_000) ms" }
         var parts: [String] = []
@@ -40,9 +39,9 @@ package struct SlowRequest: Sendable {
     }
 }
 
-/// Keeps the last requests that took long, and tells of them in the log from time to time.
+/// Keeps the most recent slow requests, and logs them at a limited rate.
 package final class SlowRequests: Sendable {
-    /// Different statements.
+    /// The maximum number of distinct statements.
     private static let keptCount = 100
 
     private struct Key: Hashable {
@@ -55,7 +54,7 @@ package final class SlowRequests: Sendable {
         var limiter = LogLimiter()
         var log: Logger?
 
-        /// Counts one more request, and says how long the longest of its kind took; 0 when it is the first.
+        /// Counts another execution. Returns the longest duration so far, or 0 for a new statement.
         mutating func count(_ key: Key, _ ended: Int64) -> UInt64 {
             guard let place = requests.index(forKey: key) else { return 0 }
             requests.values[place].count += 1
@@ -87,7 +86,7 @@ package final class SlowRequests: Sendable {
 
     package func tell(_ log: Logger) { state.withLock { $0.log = log } }
 
-    /// The newest first.
+    /// Newest first.
     package var all: [SlowRequest] {
         state.withLock { Array($0.requests.values) }.sorted {
             ($1.endedMilliseconds, $0.statement) < ($0.endedMilliseconds, $1.statement)
@@ -95,8 +94,8 @@ package final class SlowRequests: Sendable {
     }
 
     /// - Parameters:
-    ///   - duration: until the answer.
-    ///   - queued: the part of it before the request's turn came.
+    ///   - duration: nanoseconds from arrival to response.
+    ///   - queued: the part of it spent in the queue.
     package func note(
         _ statement: String, table: UUID? = nil, client: SocketAddress?, shard: Int, duration: UInt64,
         queued: UInt64 = 0, rowCount: Int? = nil
@@ -107,8 +106,8 @@ package final class SlowRequests: Sendable {
         let told: (request: SlowRequest, log: Logger, suppressed: Int)? = state.withLock { state in
             let longest: UInt64 = state.count(key, ended)
             let suppressed: Int? = state.limiter.admits(now)
-            // With too much to do all requests are slow, and little may be done for each: the reason is looked for again
-            // when one took clearly longer than the longest, or is told.
+            // Under overload every request is slow, so this must be cheap. The breakdown is recomputed only for a
+            // clearly longer execution, or for a log line.
             let isLongest: Bool = duration > longest &+ longest / 8
             guard isLongest || suppressed != nil else { return nil }
             let request = SlowRequest(

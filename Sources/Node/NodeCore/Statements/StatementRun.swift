@@ -5,8 +5,8 @@ import DataModel
 import Environment
 package import Query
 
-/// One request inside `StatementService.run`: runs its statements with the client's permissions, and collects what the trace
-/// and the audit log say of them.
+/// One request inside `StatementService.run`. Runs its statements with the client's permissions, and collects the
+/// details for the trace and the audit log.
 package struct StatementRun {
     /// The statements of a batch that have been checked so far.
     package struct Batch {
@@ -22,7 +22,7 @@ package struct StatementRun {
     private var isTraceStored: Bool = false
     /// Set when the node knows that its cluster metadata is out of date.
     var staleness: StaleMetadata?
-    /// The rows of the result; nil when it has none.
+    /// The number of rows in the result; nil if the result is not of rows.
     private(set) var rowCount: Int?
 
     init(_ running: RunningRequest, for client: any StatementClient, on executor: ShardExecutor) {
@@ -33,12 +33,12 @@ package struct StatementRun {
 
     // MARK: Tracing
 
-    /// Begins a trace if it is to be stored or exported.
+    /// Starts a trace if it will be stored or exported.
     ///
     /// - Parameters:
     ///   - isStored: whether it goes into `system_traces`.
     ///   - payload: the client's custom payload, which may have a W3C trace context.
-    /// - Returns: nil when the request is not traced.
+    /// - Returns: nil if the request is not traced.
     @discardableResult
     package mutating func beginTrace(isStored: Bool, payload: [String: [UInt8]?] = [:]) -> RequestTrace? {
         var parent: TraceParent?
@@ -46,7 +46,7 @@ package struct StatementRun {
             parent = header.flatMap { TraceParent(String(decoding: $0, as: UTF8.self)) }
             if case let state?? = payload["tracestate"] { parent?.adopt(state: state) }
         }
-        // What an application keeps is told to the collector that both have.
+        // Export the traces that the application has sampled, so that the shared collector gets both sides.
         let isExported: Bool = parent?.isSampled == true && executor.node.exportTrace != nil
         guard isStored || isExported else { return nil }
         told = TracedRequest(client: client.address?.host ?? [127, 0, 0, 1])
@@ -67,8 +67,8 @@ package struct StatementRun {
     /// Parses and executes a statement.
     ///
     /// - Parameters:
-    ///   - options: what the client has chosen. Its errors are audited with the statement.
-    ///   - values: those of the statement's bind markers.
+    ///   - options: the client's request options. Errors from evaluating them are audited with the statement.
+    ///   - values: returns the values of the statement's bind markers.
     package mutating func query(
         _ text: String, _ options: @autoclosure () throws -> RequestContext,
         values: (PreparedStatement) throws -> [TermValue]
@@ -85,7 +85,7 @@ package struct StatementRun {
         return try await carryOut(statement, bound, context)
     }
 
-    /// Prepares a statement in `keyspace`, or in the client's when that is nil.
+    /// Prepares a statement in `keyspace`, or in the client's current keyspace if that is nil.
     package mutating func prepare(
         _ text: String, keyspace: @autoclosure () throws -> String?
     ) async throws -> PreparedStatement {
@@ -163,9 +163,9 @@ package struct StatementRun {
             try await executor.measured(nil, batch.context) { try await executor.write(simple, kind, batch.context) })
     }
 
-    // MARK: Pieces
+    // MARK: Helpers
 
-    /// Adds to a client's options who the client is, and what the node knows of its own metadata.
+    /// Adds the client's identity and the node's metadata state to the request options.
     private func context(_ options: RequestContext) -> RequestContext {
         var context: RequestContext = options
         if context.keyspace == nil { context.keyspace = client.keyspace }

@@ -6,7 +6,6 @@ package import Query
 
 /// Single statements of clients that have no session, such as the dashboard.
 extension StatementService {
-    /// A role and its password.
     package typealias Credentials = (user: String, password: String)
 
     private final class SessionlessClient: StatementClient {
@@ -27,7 +26,7 @@ extension StatementService {
         }
     }
 
-    /// Logs in where the node requires it, and runs one statement without bind markers. Called on the shard's loop.
+    /// Logs in if the node requires it, and runs one statement without bind markers. Called on the shard's loop.
     package func query(
         _ text: String, _ options: RequestContext, as credentials: Credentials?, from address: SocketAddress
     ) async throws(CQLError) -> QueryResult {
@@ -58,7 +57,7 @@ extension StatementService {
         throw failure
     }
 
-    /// Nil where clients do not log in.
+    /// Returns nil if authentication is disabled.
     private func logIn(_ credentials: Credentials?, from address: SocketAddress) async throws(CQLError) -> Login? {
         let methods: [AccessOptions.Method] = authenticator.options.methods
         if methods.isEmpty { return nil }

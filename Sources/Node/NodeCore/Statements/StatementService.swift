@@ -10,16 +10,16 @@ package protocol StatementClient {
     var address: SocketAddress? { get }
     /// The keyspace of unqualified names.
     var keyspace: String? { get }
-    /// Nil where clients do not log in.
+    /// Nil if authentication is disabled.
     var login: Login? { get }
 
-    /// Brings `login` up to date once the node has caught up with the metadata.
+    /// Refreshes `login` once the node has caught up with the metadata.
     ///
-    /// - Throws: when the role may no longer log in.
+    /// - Throws: if the role may no longer log in.
     func confirmLogin() throws(CQLError)
 }
 
-/// Runs the statements of one shard's clients with permissions, tracing and audit, whatever carried them to the node.
+/// Runs the statements of one shard's clients with permissions, tracing and auditing, independently of the transport.
 ///
 ///     native transport ─┬─▶ catch up with metadata ─▶ StatementRun ─▶ trace ─▶ audit log ─▶ slow request log
 ///     dashboard ────────┘
@@ -33,17 +33,17 @@ package final class StatementService: @unchecked Sendable {
     let authenticator: Authenticator
     private let time: any TimeSource
     private let log: Logger
-    /// Nil while nothing is audited.
+    /// Nil while auditing is disabled.
     package internal(set) var audit: AuditLog?
-    /// Nil until the node keeps slow requests.
+    /// Nil until the node starts recording slow requests.
     package private(set) var slowRequests: SlowRequests?
-    /// From this duration on, a request is slow.
+    /// The slow request threshold.
     package private(set) var slowNanoseconds: UInt64 = .max
-    /// How many statements are running that belong to no session.
+    /// The number of running statements without a session.
     var sessionlessCount: Int = 0
-    /// Grows while the node closes to clients. A sessionless statement that is still logging in then does not begin.
+    /// Incremented while the node drains clients, so that a sessionless statement still logging in does not start.
     var closingCount: Int = 0
-    /// By role, for as long as the rules are the same.
+    /// A cache by role, cleared when the access rules change.
     private var logins: [String: Login] = [:]
     private let running: RunningRequests
     private var nextRequest: UInt64 = 0
@@ -64,26 +64,26 @@ package final class StatementService: @unchecked Sendable {
 
     // MARK: Permissions
 
-    /// The permissions that an authenticated role has now.
+    /// Returns the current permissions of an authenticated role.
     ///
-    /// - Throws: when the role no longer exists, or may not log in from `address`.
+    /// - Throws: if the role no longer exists, or may not log in from `address`.
     package func login(as role: String, from address: SocketAddress) throws(CQLError) -> Login {
         guard let known = authenticator.rules.roles[role], let login = login(of: role) else { throw Actor.anonymous }
         if let refusal = authenticator.refusal(of: known, from: address) { throw refusal }
         return login
     }
 
-    /// The permissions that a client has now, which logged in under earlier rules.
+    /// Returns the current permissions of a client that logged in under earlier rules.
     package func login(after earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
         let role: String = earlier.actor.role
-        // A role that was dropped and created again is another one.
+        // A role that was dropped and recreated is a different role.
         guard authenticator.rules.roles[role]?.madeEpoch == earlier.actor.rules.roles[role]?.madeEpoch else {
             throw Actor.anonymous
         }
         return try login(as: role, from: address)
     }
 
-    /// Roles or permissions have changed.
+    /// Clears the cache after a change to roles or permissions.
     func forgetLogins() {
         logins.removeAll()
     }
@@ -107,10 +107,10 @@ package final class StatementService: @unchecked Sendable {
         return request
     }
 
-    /// Has `body` run the statements of a request, and records the outcome before the client is answered.
+    /// Runs a request's statements in `body`, and records the outcome before the response is sent.
     ///
-    /// - Parameter latest: after this the request is refused instead of begun.
-    /// - Returns: the error for the client; nil when the request succeeded.
+    /// - Parameter latest: the deadline for starting the request. After it, the request is shed.
+    /// - Returns: the error for the client, or nil on success.
     package func run(
         _ request: RunningRequest, for client: any StatementClient, beginningBy latest: Deadline? = nil,
         _ body: (inout StatementRun) async throws -> Void
@@ -137,12 +137,12 @@ package final class StatementService: @unchecked Sendable {
         return failure
     }
 
-    /// Has the reads that wait for changes answer now.
+    /// Makes the reads that are waiting for change feed entries respond now.
     func endWaits() {
         for request in running.byNumber.values { request.cancellation?.endWait() }
     }
 
-    /// Logs that a request failed for a reason that is the server's.
+    /// Logs a failure if it is a server error.
     package func note(_ failure: CQLError) {
         guard case .serverError(let message) = failure,
             let suppressed = failures.admits(time.monotonicNanoseconds)
@@ -150,13 +150,13 @@ package final class StatementService: @unchecked Sendable {
         log.error("A request failed", metadata: ["reason": "\(message)", "suppressed": "\(suppressed)"])
     }
 
-    /// The requests that are being worked on, oldest first.
+    /// Oldest first.
     package var requestsInProgress: [RequestInProgress] {
         let now: UInt64 = time.monotonicNanoseconds
         return running.byNumber.values.map { RequestInProgress($0, now: now) }.sorted { $0.number < $1.number }
     }
 
-    /// Keeps slow requests from now on; none with a threshold of 0.
+    /// Starts recording slow requests. A threshold of 0 disables it.
     func keepSlow(_ requests: SlowRequests, from threshold: Duration) {
         slowRequests = requests
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max

@@ -6,16 +6,17 @@ import Primitives
 import Query
 import Synchronization
 
-/// Brings traces to a collector, in the form of OpenTelemetry (OTLP over HTTP, with JSON).
+/// Exports traces to an OpenTelemetry collector (OTLP over HTTP, with JSON).
 ///
 ///     traced request ─▶ queue ─ every second ─▶ one message ─▶ collector
 ///
-/// What the collector does not take is lost and said in the log: requests never wait for it.
+/// Traces that the collector does not accept are dropped, and the loss is logged. Requests never wait for the
+/// collector.
 final class TraceExporter: Sendable {
     private static let interval: Duration = .seconds(1)
-    /// Traces that wait to be sent.
+    /// The maximum number of queued traces.
     private static let queueLimit = 1_000
-    /// The statuses after which OTLP asks for another attempt.
+    /// The HTTP statuses that OTLP defines as retryable.
     private static let retryableStatuses: Set<Int> = [429, 502, 503, 504]
     private static let retryLimit: Int = 2
     private static let retryAfterLimitSeconds: Int = 30
@@ -61,7 +62,7 @@ final class TraceExporter: Sendable {
         if mustBegin { host.background.run("export traces", on: host.loops[0]) { [self] in await send() } }
     }
 
-    /// Sends what has gathered, again and again until nothing has come for a while.
+    /// Sends the queued traces once per interval, until an interval passes without any.
     private func send() async {
         while true {
             do { try await host.time.sleep(for: TraceExporter.interval) } catch { return }
@@ -84,7 +85,7 @@ final class TraceExporter: Sendable {
         }
     }
 
-    /// Sends a message, and again while the collector says that it is busy.
+    /// Sends a message, and retries while the collector reports that it is busy.
     private func deliver(_ body: [UInt8]) async throws(AdminClientError) -> HTTPResponse {
         var retryCount: Int = 0
         while true {
@@ -103,7 +104,7 @@ final class TraceExporter: Sendable {
         max(interval * (1 << retryCount), .seconds(min(answer.retryAfterSeconds ?? 0, retryAfterLimitSeconds)))
     }
 
-    /// Why the collector has not taken all spans; nil when it has.
+    /// Returns why the collector did not accept all spans, or nil if it did.
     static func loss(in answer: HTTPResponse) -> String? {
         guard (200...299).contains(answer.status) else { return "it responded with status \(answer.status)" }
         guard let json = try? JSONValue(parsing: String(decoding: answer.body, as: UTF8.self)),
@@ -133,7 +134,7 @@ final class TraceExporter: Sendable {
     }
 }
 
-/// Where a collector is: `http://127.0.0.1:4318`, with a path where it has one of its own.
+/// The URL of a collector, such as `http://127.0.0.1:4318`, with an optional path.
 struct TraceEndpoint: Sendable, Equatable {
     let isEncrypted: Bool
     let host: String
@@ -143,7 +144,7 @@ struct TraceEndpoint: Sendable, Equatable {
 
     private static let usualPort: UInt16 = 4_318
 
-    /// - Throws: a sentence that says how the setting is written.
+    /// - Throws: an error that shows the expected format.
     init(_ text: String) throws(ConfigurationError) {
         let wrong = ConfigurationError(
             "tracing_endpoint must be a URL such as http://127.0.0.1:4318 or https://collector.example:4318, not \(text)."

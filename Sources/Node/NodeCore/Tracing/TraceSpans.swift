@@ -6,13 +6,13 @@ import Environment
 import Primitives
 import Query
 
-/// Traces as spans of OpenTelemetry: one for the coordinator, below that of the application, and below it one for each other
-/// node that took part.
+/// Converts traces to OpenTelemetry spans: one for the coordinator, as a child of the application's span, and under it
+/// one for each other node that took part.
 struct TraceSpans: Sendable {
     let hostID: UUID
     let entropy: any Entropy
 
-    /// The message that a collector takes (opentelemetry-proto, ExportTraceServiceRequest).
+    /// Builds an ExportTraceServiceRequest (opentelemetry-proto).
     func message(of stories: [TraceStory]) -> JSONValue {
         let resource: JSONValue = .record([
             "attributes": .array([
@@ -61,7 +61,7 @@ struct TraceSpans: Sendable {
         return [first] + others
     }
 
-    /// What spans are known by, in hexadecimal digits.
+    /// The IDs of a span, in hexadecimal.
     private struct Identity {
         let trace: String
         let span: String
@@ -80,13 +80,13 @@ struct TraceSpans: Sendable {
         .record(["key": .string(name), "value": .record(["stringValue": .string(value)])])
     }
 
-    /// What a node tells, without the values of the statement that it reads.
+    /// Removes the literal values from the statement in a "Parsing" trace event.
     private static func words(_ activity: String) -> String {
         let start = "Parsing "
         return activity.hasPrefix(start) ? start + StatementShape.of(String(activity.dropFirst(start.count))) : activity
     }
 
-    /// Times are texts, as the mapping of 64-bit numbers to JSON has them.
+    /// The protobuf JSON mapping encodes 64-bit integers as strings.
     private static func time(_ microseconds: Int64) -> JSONValue { .string("\(microseconds)000") }
 
     private static func span(
