@@ -2,7 +2,7 @@ import Environment
 import NodeCore
 import Synchronization
 
-/// Where clients come in: open, or closed for a while.
+/// The listener of the CQL port, which can be closed and reopened.
 actor ClientDoor: ClientListener {
     private let host: Host
     private let security: (any TransportSecurity)?
@@ -10,7 +10,7 @@ actor ClientDoor: ClientListener {
     /// The actor is reentrant: without this, a close would miss a listener that is still being opened.
     private let changes: SerialGate = SerialGate()
     private var listener: (any Listener)?
-    /// Where it listens, or did last: with the port that was chosen at first.
+    /// The address it listens on, or last listened on. Keeps the port chosen on the first open.
     private nonisolated let place: Mutex<SocketAddress>
 
     init(
@@ -27,7 +27,7 @@ actor ClientDoor: ClientListener {
 
     var isOpen: Bool { listener != nil }
 
-    /// Lets clients in. Does nothing when they are.
+    /// Starts accepting clients. Does nothing if already open.
     func open() async throws(NetworkError) {
         await changes.enter()
         defer { changes.leave() }
@@ -38,7 +38,7 @@ actor ClientDoor: ClientListener {
         place.withLock { $0 = opened.address }
     }
 
-    /// Lets no more clients in; those that are in stay.
+    /// Stops accepting clients. Existing connections stay open.
     func close() async {
         await changes.enter()
         defer { changes.leave() }

@@ -1,15 +1,15 @@
 import NodeCore
 import Synchronization
 
-/// Connections and requests of all clients, over all shards: what the limits of the node are held against.
+/// Counts the connections and in-flight request bytes of all clients on all shards, to enforce the node's limits.
 package final class ClientLoad: Sendable {
     enum Admission {
         case admitted(SessionLoad)
-        /// The setting that says so, and its value.
+        /// The setting whose limit was reached, and its value.
         case refused(setting: StaticString, limit: Int)
     }
 
-    /// The bytes that somebody's requests have under way.
+    /// A shared count of in-flight request bytes.
     final class Bytes: Sendable {
         let count = Atomic<Int>(0)
     }
@@ -55,10 +55,10 @@ package final class ClientLoad: Sendable {
     package var connectionCount: Int { counts.withLock { $0.total } }
 }
 
-/// What one connection has under way, and through it its address and the node.
+/// One connection's in-flight bytes, which also count toward the totals of its address and of the node.
 ///
-/// Others see it in steps, so that a request of the usual size touches no memory that shards share. `Sendable` is
-/// unchecked because only its session has it.
+/// The shared totals are updated in steps, so that a typical request touches no memory shared between shards.
+/// `Sendable` is unchecked because only its session uses it.
 final class SessionLoad: @unchecked Sendable {
     private let address: ClientLoad.Bytes
     private let node: ClientLoad.Bytes
@@ -91,11 +91,11 @@ final class SessionLoad: @unchecked Sendable {
         shown = byteCount
     }
 
-    /// Whether no more should be taken on. A connection that has nothing under way may always have one request, so that
-    /// a request larger than a limit is served when nothing else is.
+    /// Whether no more requests should be accepted. A connection with nothing in flight may always send one, so that a
+    /// request larger than a limit is still served when it is alone.
     @inline(__always) var isFull: Bool { exceeds(addressLimit, nodeLimit) }
 
-    /// Whether a connection that was slowed down should still be.
+    /// Whether a paused connection should stay paused.
     var isStillFull: Bool { exceeds(addressLimit / 2, nodeLimit / 2) }
 
     @inline(__always)
@@ -105,7 +105,7 @@ final class SessionLoad: @unchecked Sendable {
             || node.count.load(ordering: .relaxed) &+ hidden > ofNode
     }
 
-    /// Takes what is under way out of the sums of the others: the connection is gone.
+    /// Subtracts this connection's bytes from the shared totals when it closes.
     func leave() {
         byteCount = 0
         show()

@@ -7,14 +7,14 @@ import Primitives
 import Query
 import Storage
 
-/// A simple statement that cannot run where and when it has come: another shard has its partition, or it is a write that has to
-/// wait for its turn. Those of one read of a connection go to a shard together, and those that are done together come back so.
+/// A hot path statement that cannot run immediately: another shard owns its partition, or it is a write that must wait
+/// for admission. Requests from one socket read go to a shard as a batch, and those that finish together return as one.
 ///
-/// `Sendable` is unchecked because it is on one loop at a time: the hops between the loops hand it over.
+/// `Sendable` is unchecked because only one loop uses it at a time: each hop between loops transfers ownership.
 final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendable {
     fileprivate enum End {
         case replied
-        /// It is for the general way.
+        /// The request must take the general path.
         case unfit
         case failed(CQLError)
     }
@@ -28,14 +28,14 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     fileprivate var end: End = .replied
     private var trip: ForwardedTrip?
 
-    /// So many are kept by a shard, with so much memory in each buffer.
+    /// The size of each shard's pool of reusable requests, and the capacity kept in each buffer.
     fileprivate static let kept: (count: Int, byteCount: Int) = (1_024, 4_096)
 
     private var tag: WriteTag { WriteTag(bits: request.tag) }
 
-    /// Runs on the shard that has the partition.
+    /// Runs on the shard that owns the partition.
     ///
-    /// - Parameter deadline: until when a write waits for room, once it does.
+    /// - Parameter deadline: when a write stops waiting for space; nil until it first has to wait.
     fileprivate func run(_ trip: ForwardedTrip, until deadline: UInt64? = nil) {
         self.trip = trip
         let executor: ShardExecutor = trip.executor
@@ -97,12 +97,12 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     }
 }
 
-/// The way of some requests of a session to a shard and back.
+/// The round trip of a batch of one session's requests to a shard.
 ///
-/// `Sendable` is unchecked because once it is made only that shard touches it.
+/// `Sendable` is unchecked because, after creation, only that shard accesses it.
 private final class ForwardedTrip: @unchecked Sendable {
     let executor: ShardExecutor
-    /// How long a write waits for room: not at all where the client wants to be told that there is too much.
+    /// How long a write waits for space. 0 if the client asked for overload errors instead.
     let patienceNanoseconds: UInt64
     private let session: Session
     private var done: [ForwardedRequest] = []
@@ -114,8 +114,8 @@ private final class ForwardedTrip: @unchecked Sendable {
         self.patienceNanoseconds = session.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
     }
 
-    /// Reads for which the shard's turn is too short go back undone: the session knows whether its client takes more answers.
-    /// Writes keep their order.
+    /// Reads that do not fit into the shard's time slice are returned unexecuted, since only the session knows whether
+    /// its client can accept more responses. Writes keep their order.
     func run(_ requests: [ForwardedRequest]) {
         done.reserveCapacity(requests.count)
         executor.beginTurn()
@@ -145,7 +145,7 @@ private final class ForwardedTrip: @unchecked Sendable {
 }
 
 extension Session {
-    /// Keeps a request for a shard, until all of this read of the connection have been looked at.
+    /// Queues a request for a shard. It is sent once the current socket read has been processed.
     @inline(never)
     func forward(_ statement: FastStatement, _ request: FastRequest, to shard: Int) {
         let forwarded: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
@@ -171,14 +171,14 @@ extension Session {
         }
     }
 
-    /// They leave again once the answers so far have, or nearly.
+    /// Requeues deferred reads. They are sent again once the pending responses have mostly been sent.
     fileprivate func keep(_ requests: [ForwardedRequest], for shard: Int) {
         guard !isClosed else { return }
         outgoing[shard] += requests
         hasOutgoing = true
     }
 
-    /// The requests are back.
+    /// Responds to the requests that a shard has returned.
     fileprivate func take(_ requests: [ForwardedRequest]) {
         for forwarded in requests {
             end(forwarded.body.count)

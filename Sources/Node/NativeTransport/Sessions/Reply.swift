@@ -3,7 +3,7 @@ import NodeCore
 import Primitives
 import Query
 
-/// The body of a RESULT and what goes in front of it.
+/// The body of a RESULT message and its prefix.
 struct Reply: Sendable {
     enum Body: Sendable {
         case void
@@ -16,12 +16,12 @@ struct Reply: Sendable {
     var body: Body
     var prefix: ResponsePrefix = .none
 
-    /// What follows the head, valid as long as this value.
+    /// The encoded rows that follow the head; valid for the lifetime of this value.
     var rows: UnsafeRawBufferPointer {
         if case .rows(let rows, _, _) = body { rows.unsafeBytes } else { UnsafeRawBufferPointer(start: nil, count: 0) }
     }
 
-    /// Appends all but the rows.
+    /// Appends everything but the rows.
     func writeHead(to output: inout ByteWriter, version: ProtocolVersion) {
         switch body {
         case .void: output.writeVoidResult()
@@ -40,7 +40,7 @@ struct Reply: Sendable {
 }
 
 extension PreparedStatement {
-    /// Whether an identifier that a v5 client sent is that of this statement's result columns.
+    /// Whether the result metadata ID sent by a v5 client matches this statement's.
     ///
     /// Hot: once per EXECUTE of v5.
     func isResult(_ id: RawSpan) -> Bool {

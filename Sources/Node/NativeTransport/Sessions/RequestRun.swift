@@ -7,7 +7,7 @@ import NodeCore
 import Primitives
 import Query
 
-/// One request on its way through the general path: decoded, given to the statement service, made into a reply.
+/// Runs one request on the general path: decodes it, passes it to the statement service and builds the reply.
 struct RequestRun {
     private let session: Session
     private let header: FrameHeader
@@ -15,14 +15,14 @@ struct RequestRun {
     private let version: ProtocolVersion
     private let isDrawn: Bool
 
-    /// A session as the statement service sees it.
+    /// Adapts a session for the statement service.
     private struct Client: StatementClient {
         let session: Session
         let address: SocketAddress?
         var keyspace: String? { session.keyspace }
         var login: Login? { session.login }
 
-        /// A session follows each change of the rules by itself, but only while it is open.
+        /// An open session follows rule changes automatically. A closed one must be checked here.
         func confirmLogin() throws(CQLError) {
             if session.hasLostLogin { throw Actor.anonymous }
             guard session.isClosed, let earlier = session.login else { return }
@@ -31,7 +31,7 @@ struct RequestRun {
         }
     }
 
-    /// - Parameter isDrawn: whether it is traced although the client has not asked for it, and is not told.
+    /// - Parameter isDrawn: whether the request was sampled for tracing. The client is not given the trace ID.
     init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], isDrawn: Bool) {
         self.session = session
         self.header = header
@@ -57,7 +57,7 @@ struct RequestRun {
         return .result(reply)
     }
 
-    /// The body, and the custom payload that v4 and later may put in front of it: the client gets that back as it is.
+    /// Splits the message into its body and the custom payload (v4 and later), which is echoed to the client unchanged.
     private func messageBody() throws -> (body: [UInt8], payload: [String: [UInt8]?]) {
         guard header.flags.contains(.customPayload) else { return (whole, [:]) }
         let body: [UInt8] = try whole.withUnsafeBytes { bytes in
@@ -107,7 +107,7 @@ struct RequestRun {
         let statement = try prepared(body, request.statementID)
         let result: QueryResult = try await run.execute(
             statement, try options(request.parameters, body), values: try values(request.parameters, body, statement))
-        // What a conditional write answers differs from time to time: its client is given the columns and keeps none.
+        // A conditional write's result columns vary, so they are always sent and the client must not cache them.
         let keepsColumns: Bool = version.hasResultMetadataID && !statement.isModification
         let isSkipped: Bool = request.parameters.skipsMetadata
         let isOther: Bool = !statement.isResult(body.span.bytes.bytes(of: request.resultMetadataID))
@@ -160,7 +160,7 @@ struct RequestRun {
         return reply(try await run.execute(batch, kind), isSkipped: false, isChanged: false)
     }
 
-    // MARK: Pieces
+    // MARK: Helpers
 
     private func options(_ parameters: QueryParameters, _ body: [UInt8]) throws -> RequestContext {
         let span = body.span.bytes

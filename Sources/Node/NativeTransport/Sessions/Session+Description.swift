@@ -4,7 +4,7 @@ import NodeCore
 import Query
 import Synchronization
 
-/// The requests of a connection: counted by its session alone, read by anybody.
+/// A connection's request counter. Only its session writes it; any thread may read it.
 final class RequestCount: Sendable {
     private let count = Atomic<Int64>(0)
 

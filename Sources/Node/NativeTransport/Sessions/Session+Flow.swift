@@ -6,9 +6,9 @@ import NodeCore
 import Primitives
 import Query
 
-/// What a session sends when, and when it stops taking more from its client.
+/// Flushing and flow control of a session.
 extension Session {
-    /// Sends what has been written since the last time.
+    /// Sends the buffered output.
     func flush() { flush(to: connection) }
 
     @inline(__always)
@@ -19,7 +19,7 @@ extension Session {
         output.removeAll(keepingAtMost: SessionLimits.keptOutputByteCount)
     }
 
-    /// Sends once the loop has done what is waiting, so that replies that come together leave together; much leaves at once.
+    /// Flushes after the loop's pending work, so that responses are coalesced. A large buffer is flushed immediately.
     func scheduleFlush() {
         guard !isReading else { return }
         if output.count > SessionLimits.gatheredByteCount { flush() }
@@ -34,20 +34,20 @@ extension Session {
         }
     }
 
-    /// Reads on, or ends with a client that has been answered and sends no more.
+    /// Resumes reading, or closes the connection if the client sends no more and has all its responses.
     func goOn() {
         if hasOutgoing, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
         if isLeaving, inFlightCount == 0 {
             close()
         } else if isPaused {
-            // What was left is shown again first.
+            // Unconsumed bytes are delivered again first.
             resumeIfPossible()
         } else if hasInputEnded, inFlightCount == 0, !hasLeftBytes {
             close()
         }
     }
 
-    /// The client sends no more. It may still want the answers to what it has asked, as `nc -N` does.
+    /// The client has half-closed the connection. It may still expect its responses, as `nc -N` does.
     package func inputEnded() -> Bool {
         hasInputEnded = true
         return isPaused || hasLeftBytes || inFlightCount > 0 || !output.isEmpty || connection?.unsentByteCount ?? 0 > 0
@@ -63,17 +63,17 @@ extension Session {
         load?.add(-byteCount)
     }
 
-    // MARK: Back-pressure
+    // MARK: Backpressure
 
-    /// Whether the client, its address or the node has as much under way as it may.
+    /// Whether the connection, its address or the node has reached its in-flight limit.
     var isFull: Bool {
         inFlightCount > SessionLimits.streamLimit || load?.isFull ?? false
     }
 
-    /// Whether a client that has not asked for errors instead is slowed down.
+    /// Whether to apply backpressure. A client may ask for overload errors instead.
     private var mustWait: Bool { isFull && !throwsOnOverload }
 
-    /// Stops reading from a client that sends faster than it is served, or does not take its answers.
+    /// Stops reading from a client that sends faster than it is served, or does not read its responses.
     func pauseIfFull() {
         guard !isPaused, !isClosed, let connection else { return }
         guard mustWait || connection.unsentByteCount > limits.unsentByteCount else { return }
@@ -82,7 +82,7 @@ extension Session {
         scheduleRetry()
     }
 
-    /// Leaves the rest of what the client has sent for when others on the loop have had their turn.
+    /// Defers the rest of the client's input until other work on the loop has run.
     @inline(never)
     func yield() {
         (isPaused, isYielding) = (true, true)
@@ -93,7 +93,7 @@ extension Session {
         }
     }
 
-    /// Takes nothing more from the client: the node stops.
+    /// Permanently stops reading from the client, because the node is stopping.
     func pauseForGood() {
         isEnding = true
         guard !isPaused, !isClosed, let connection else { return }
@@ -101,14 +101,14 @@ extension Session {
         connection.pauseReading()
     }
 
-    /// Takes nothing more from the client, and ends once what it has asked is answered.
+    /// Permanently stops reading from the client, and closes the connection once all responses are sent.
     func leave() {
         isLeaving = true
         pauseForGood()
         scheduleFlush()
     }
 
-    /// Reads on when there is room again. Called only when nothing of the client is being worked through.
+    /// Resumes reading if there is capacity again. Must not be called while input is being processed.
     func resumeIfPossible() {
         guard isPaused, !isYielding, !isEnding, !isClosed, let connection else { return }
         let isStillFull: Bool = !throwsOnOverload && load?.isStillFull ?? false
@@ -117,12 +117,12 @@ extension Session {
         }
         isPaused = false
         workThroughHeld()
-        // Of what the splitter held, something may have filled the room again.
+        // The messages buffered in the splitter may have used up the capacity again.
         if !isPaused { connection.resumeReading() }
     }
 
-    /// What fills the room may be another connection's, which tells nobody when it is done: so this one looks again,
-    /// unless something of its own will come first.
+    /// The capacity may be used by another connection, which does not notify this one when it is freed. So poll, unless
+    /// an event on this connection will trigger a check anyway.
     private func scheduleRetry() {
         guard !isRetryScheduled, !isEnding, inFlightCount == 0, let connection,
             connection.unsentByteCount <= limits.unsentByteCount
@@ -140,7 +140,7 @@ extension Session {
         if mayBeTooIdle { lastActiveNanoseconds = executor.host.time.monotonicNanoseconds }
     }
 
-    /// Closes the connection when nothing has come or left for too long.
+    /// Closes the connection after `idleTimeout` without traffic in either direction.
     func watchIdleness() {
         guard mayBeTooIdle else { return }
         noteActivity()
@@ -152,7 +152,7 @@ extension Session {
             guard !isClosed else { return }
             let now: UInt64 = executor.host.time.monotonicNanoseconds
             let silent = Duration.nanoseconds(Int64(clamping: now &- lastActiveNanoseconds))
-            // Whoever waits for an answer is not idle, however long that takes; unless answers wait for the client.
+            // A client that waits for a response is never idle, unless responses are stalled because it does not read.
             if inFlightCount > 0, !hasOutgoing { return waitForIdleness(limits.idleTimeout) }
             if silent < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - silent) }
             sessions.log.debug("Closing an idle connection")
@@ -161,7 +161,7 @@ extension Session {
     }
 }
 
-/// What a request of the hot path is known by while it waits.
+/// The state of a pending hot path request, packed into 64 bits.
 ///
 ///     table (12 bits) · start (26) · statement (5) · text (1) · level (4) · stream (16)
 struct WriteTag {
@@ -172,9 +172,9 @@ struct WriteTag {
     }
 
     /// - Parameters:
-    ///   - start: when the request began, on the monotonic clock.
-    ///   - slot: where the requests of its table are counted.
-    ///   - statement: which of its table's statements it is of.
+    ///   - start: when the request started, on the monotonic clock.
+    ///   - slot: the slot of its table's request statistics.
+    ///   - statement: the index of the statement among those of its table.
     init(
         stream: Int16, consistency: Consistency, start nanoseconds: UInt64 = 0, slot: Int = 0, statement: Int = 0,
         isText: Bool = false
@@ -186,19 +186,18 @@ struct WriteTag {
         self.bits = UInt64(truncatingIfNeeded: slot & 0xFFF) << 52 | microseconds << 26 | low
     }
 
-    /// A minute, in microseconds: longer than clients wait for a simple statement.
+    /// About a minute in microseconds, which is longer than clients wait for a simple statement.
     private static let timeMask: UInt64 = (1 << 26) - 1
 
     var slot: Int { Int(truncatingIfNeeded: bits >> 52) }
 
-    /// How long ago the request began.
     func elapsedNanoseconds(_ now: UInt64) -> UInt64 {
         ((now / 1_000) &- (bits >> 26)) & WriteTag.timeMask &* 1_000
     }
 
     var stream: Int16 { Int16(bitPattern: UInt16(truncatingIfNeeded: bits)) }
 
-    /// Whether it is a QUERY.
+    /// True for a QUERY, false for an EXECUTE.
     var isText: Bool { bits >> 16 & 0x10 != 0 }
 
     var statement: Int { Int(truncatingIfNeeded: bits >> 21 & 0x1F) }

@@ -7,11 +7,11 @@ import Primitives
 import Query
 import Storage
 
-/// Simple statements, which run between the read buffer and the output.
+/// The hot path: simple statements run directly from the read buffer into the output buffer.
 ///
-/// Hot: most requests are these.
+/// Hot: most requests take this path.
 extension Session: DurabilityWaiter, FastObserver {
-    /// Has memory fetched for the next requests; returns where in the bytes those end that were looked at.
+    /// Prefetches memory for the next requests. Returns the offset in `bytes` up to which it has looked ahead.
     @inline(never)
     func expectRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
         var ahead = RequestsAhead(splitter.envelopes(behind: used, in: bytes), version: version)
@@ -19,7 +19,7 @@ extension Session: DurabilityWaiter, FastObserver {
         return used &+ ahead.offset
     }
 
-    /// Runs an EXECUTE or a QUERY: at once if it is simple, else as a task.
+    /// Runs an EXECUTE or a QUERY: inline if it is simple, otherwise as a task.
     @inline(__always)
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
         let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
@@ -35,7 +35,7 @@ extension Session: DurabilityWaiter, FastObserver {
         runCold(header, [UInt8](body), isDrawn: isDrawn)
     }
 
-    /// False when it is for the general way.
+    /// Returns false if the request must take the general path.
     @inline(never)
     private func runWithPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) throws -> Bool {
         guard let body = keepPayload(header, whole) else { return false }
@@ -45,7 +45,7 @@ extension Session: DurabilityWaiter, FastObserver {
         return isTaken
     }
 
-    /// False when it is for the general way.
+    /// Returns false if the request must take the general path.
     @inline(never)
     private func execute(_ stream: Int16, _ body: UnsafeRawBufferPointer) throws -> Bool {
         let span = unsafe RawSpan(_unsafeBytes: body)
@@ -65,11 +65,11 @@ extension Session: DurabilityWaiter, FastObserver {
             FastRequest(decoded.parameters, body: body, version: version, hasOwnMetadata: isChanged, tag: tag.bits))
     }
 
-    /// False when it is for the general way, which also says what is wrong with it.
+    /// Returns false if the request must take the general path, which also reports any error in it.
     @inline(never)
     private func query(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
         let span = unsafe RawSpan(_unsafeBytes: body)
-        // Statements of a script begin in its order.
+        // Do not overtake queued requests: the statements of a script must start in order.
         guard unbegunCount == 0, let decoded = try? QueryRequest(decoding: span, version: version) else { return false }
         var keyspace: String? = self.keyspace
         if decoded.parameters.keyspace.hasBytes {
@@ -89,7 +89,7 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     private func run(_ statement: FastStatement, _ request: FastRequest) -> Bool {
-        // The general way says what is missing, and that there is too much.
+        // The general path reports missing permissions and overload.
         if let login, !login.permits(statement.prepared) { return false }
         if throwsOnOverload, isFull { return false }
         if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || login != nil { return false }
@@ -109,7 +109,7 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(__always)
     private func carryOut(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         let tag = WriteTag(bits: request.tag)
-        // Until it is known to have been answered; a write that others take part in may end within the call.
+        // Count it as in flight first: a replicated write may complete within the call.
         inFlightCount &+= 1
         let outcome: FastOutcome
         do {
@@ -152,7 +152,7 @@ extension Session: DurabilityWaiter, FastObserver {
         return outcome
     }
 
-    /// Answers with an error. False for a text that is not valid: nothing was done then, and its words are those of the parser.
+    /// Responds with an error. For an invalid QUERY it returns false instead, so that the parser reports the error.
     @inline(never)
     func refuse(_ tag: WriteTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
         if tag.isText, case .invalid = failure { return false }
@@ -160,7 +160,7 @@ extension Session: DurabilityWaiter, FastObserver {
         return true
     }
 
-    /// Gives a request to the general way that has begun on the hot path.
+    /// Moves a request from the hot path to the general path.
     func runCold(_ tag: WriteTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
         let payload: [UInt8]? = hasPayloads ? takePayload(tag.stream) : nil
@@ -171,7 +171,7 @@ extension Session: DurabilityWaiter, FastObserver {
                 bodyByteCount: whole.count), whole, isCharged: true)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     private func replyVoid(_ stream: Int16) {
         beginResult(stream)
@@ -179,7 +179,7 @@ extension Session: DurabilityWaiter, FastObserver {
         frames.end(in: &output)
     }
 
-    /// A write of the hot path has become durable, or never will.
+    /// Called when a hot path write has become durable, or has failed.
     package func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
         executor.loop.mustBeCurrent()
         inFlightCount &-= 1
@@ -199,7 +199,7 @@ extension Session: DurabilityWaiter, FastObserver {
         scheduleFlush()
     }
 
-    /// A write of the hot path that other nodes take part in has been acknowledged at its level, or can not be.
+    /// Called when a replicated hot path write has reached its consistency level, or has failed.
     package func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         executor.loop.mustBeCurrent()
         inFlightCount &-= 1
@@ -217,7 +217,7 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Counts replicated writes toward the limits on bytes in flight.
     package func holds(byteCount: Int) { load?.add(byteCount) }
 
-    /// The other replicas of a row of the hot path have said whether they have the same.
+    /// Called with the outcome of comparing a hot path row read with the other replicas.
     package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
         executor.loop.mustBeCurrent()
         inFlightCount &-= 1
@@ -240,7 +240,7 @@ extension Session: DurabilityWaiter, FastObserver {
         scheduleFlush()
     }
 
-    /// Answers a request of the hot path that has failed, and counts it.
+    /// Responds to a failed hot path request, and counts the failure.
     func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
         if hasPayloads { takePayload(stream) }
         noteMishap(failure, kind)
@@ -251,9 +251,9 @@ extension Session: DurabilityWaiter, FastObserver {
         if let mishap = RequestStatistics.Mishap(failure) { executor.requests.note(mishap, kind) }
     }
 
-    /// Counts a request of the hot path that has been answered, and how long that took.
+    /// Counts a completed hot path request and records its latency.
     ///
-    /// Hot: one look at the clock for each request.
+    /// Hot: one clock read per request.
     @inline(__always)
     func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) { noteAnswer(kind, tag, now: time.monotonicNanoseconds) }
 

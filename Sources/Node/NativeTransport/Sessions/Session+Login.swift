@@ -6,22 +6,22 @@ import Logging
 import NodeCore
 import Query
 
-/// How a client logs in.
+/// The login exchange.
 ///
 ///     STARTUP ─▶ certificate of a role? ─yes─▶ READY
-///                         └─no─▶ AUTHENTICATE ─▶ AUTH_RESPONSE ─▶ Authenticator ─▶ AUTH_SUCCESS, or ERROR and the end
+///                         └─no─▶ AUTHENTICATE ─▶ AUTH_RESPONSE ─▶ Authenticator ─▶ AUTH_SUCCESS, or ERROR and close
 extension Session {
-    /// The class that drivers know the way to log in by.
+    /// The authenticator class name from which drivers choose their login mechanism.
     private static let passwordClass = "org.apache.cassandra.auth.PasswordAuthenticator"
 
-    /// What follows the STARTUP of a client.
+    /// The server's response to STARTUP.
     enum Opening {
         case ready
         case asksForPassword
         case refused(CQLError)
     }
 
-    /// Decides how a client is to show who it is, and lets it in when its certificate says so already.
+    /// Chooses the authentication method, and logs the client in immediately if its certificate identifies a role.
     func open(_ startup: StartupRequest) -> Opening {
         guard let authenticator = sessions.authenticator, !authenticator.options.methods.isEmpty, let connection else {
             return .ready
@@ -44,8 +44,7 @@ extension Session {
         }
     }
 
-    /// The ways that client and server both know, in the server's order; all of the server's where the client names none
-    /// of them.
+    /// Returns the methods that both sides support, in the server's order; all of the server's if there is no overlap.
     private static func common(
         _ methods: [AccessOptions.Method], _ startup: StartupRequest
     ) -> [AccessOptions.Method] {
@@ -56,7 +55,7 @@ extension Session {
         return common.isEmpty ? methods : common
     }
 
-    /// The client may ask for anything from now on.
+    /// Completes the handshake. The client may now send any request.
     func becomeReady() {
         isReady = true
         handshakeTimer?.cancel()
@@ -70,7 +69,7 @@ extension Session {
         frames.end(in: &output)
     }
 
-    /// Takes the name and the password that a client sends.
+    /// Handles an AUTH_RESPONSE with a name and password.
     func checkPassword(_ header: FrameHeader, _ body: RawSpan) throws {
         guard let authenticator = sessions.authenticator, let address = connection?.remoteAddress, !isReady,
             !isCheckingPassword
@@ -84,7 +83,7 @@ extension Session {
         isCheckingPassword = true
         begin(0)
         executor.host.background.run("login", on: executor.loop) { [self] in
-            // A node that was paused may not have a new password yet.
+            // A node that was paused may not have received a password change yet.
             hasProvisionalPassword = await executor.catchUp()?.affectsAccess == true
             var refusal: CQLError?
             do throws(CQLError) {
@@ -111,9 +110,9 @@ extension Session {
         scheduleFlush()
     }
 
-    /// Has the session go by the rights that a role has now.
+    /// Gives the session the role's current permissions.
     ///
-    /// - Returns: why it may not: since its password was looked at the role may have gone, or have been locked out.
+    /// - Returns: an error if the role has been dropped or locked out since its credentials were checked.
     private func enter(as role: String) -> CQLError? {
         guard let address = connection?.remoteAddress else { return Actor.anonymous }
         do throws(CQLError) {
@@ -122,9 +121,9 @@ extension Session {
         return nil
     }
 
-    /// The login under the present rules.
+    /// Returns the login under the current rules.
     ///
-    /// - Throws: when the role may no longer log in, or what the client showed for it is no longer valid.
+    /// - Throws: if the role may no longer log in, or the client's credentials are no longer valid.
     func renewed(_ earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
         let role: String = earlier.actor.role
         if let loginCertificate, sessions.authenticator?.role(of: loginCertificate) != role { throw Actor.anonymous }
@@ -136,7 +135,7 @@ extension Session {
         return try statements.login(after: earlier, from: address)
     }
 
-    /// The rules have changed.
+    /// Applies changed access rules, and closes the session if its role may no longer log in.
     func followRules() {
         guard let earlier = login, let address = connection?.remoteAddress else { return }
         if let current = try? renewed(earlier, from: address) {

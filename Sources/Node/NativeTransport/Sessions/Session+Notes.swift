@@ -4,9 +4,9 @@ import Environment
 import NodeCore
 import Query
 
-/// What is said of a session's requests, and to its client without having been asked.
+/// Slow request records and server-pushed events.
 extension Session {
-    /// Takes note of a request of the hot path that took long.
+    /// Records a slow hot path request.
     func noteSlow(_ kind: RequestKind, _ tag: WriteTag, _ duration: UInt64) {
         let shape: String? = executor.shape(slot: tag.slot, number: tag.statement)
         statements.slowRequests?.note(
@@ -16,7 +16,7 @@ extension Session {
             duration: duration)
     }
 
-    /// Tells the client of an event that it registered for.
+    /// Sends an event to the client if it registered for it.
     func tell(_ event: Event) {
         guard !isClosed, isReady, events.contains(event.type) else { return }
         frames.writeEvent(event, into: &output)

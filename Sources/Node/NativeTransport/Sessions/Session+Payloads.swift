@@ -4,15 +4,15 @@ import NodeCore
 import Primitives
 import Query
 
-/// Simple statements with a custom payload, which applications that trace send with every request. It is kept by its stream while
-/// the statement takes the hot path, and goes back in front of the result.
+/// Hot path support for custom payloads, which traced applications send with every request. The payload is stored by
+/// stream ID while the statement runs, and is echoed in front of the result.
 ///
 /// Hot: once per such request.
 extension Session {
-    /// Larger ones count among the bytes that are in flight, on the general way.
+    /// Larger payloads take the general path, where they count toward the in-flight bytes.
     private static let hotPayloadByteCount = 512
 
-    /// Keeps the payload of a request and returns what is behind it; nil, and nothing is kept, when it is for the general way.
+    /// Stores a request's payload and returns the body after it. Stores nothing and returns nil for the general path.
     @inline(never)
     func keepPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard header.flags == .customPayload, payloads[header.stream] == nil,
@@ -27,7 +27,7 @@ extension Session {
         return body
     }
 
-    /// Whether it has entries, with plain names, and none that may ask for a trace.
+    /// Whether the payload only needs echoing: it is not empty, its keys are ASCII, and it does not request a trace.
     private func isOnlyPassedBack(_ payload: RawSpan) throws(DecodingError) -> Bool {
         var reader = ByteReader(payload)
         let count: UInt16 = try reader.readUInt16()
@@ -44,7 +44,7 @@ extension Session {
         return count > 0
     }
 
-    /// Begins the result of a request of the hot path.
+    /// Starts the RESULT frame of a hot path request.
     @inline(__always)
     func beginResult(_ stream: Int16) {
         if hasPayloads { beginResultWithPayload(stream) } else { frames.begin(.result, stream: stream, into: &output) }
@@ -57,7 +57,7 @@ extension Session {
         if let payload { output.write(payload) }
     }
 
-    /// The request has been answered, or leaves the hot path.
+    /// Removes the payload of a request that has completed or is leaving the hot path.
     @inline(never)
     @discardableResult
     func takePayload(_ stream: Int16) -> [UInt8]? {

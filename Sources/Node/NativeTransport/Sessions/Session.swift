@@ -7,14 +7,14 @@ package import NodeCore
 import Primitives
 import Query
 
-/// One client's connection: frames in, frames out.
+/// One client connection: decodes its requests and encodes the responses.
 ///
-///     bytes ─▶ FrameSplitter ─▶ envelope ─▶ hot path ─▶ output ─▶ one send for each read
-///                                   └─────▶ task ─▶ … ─▶ output ─▶ one send for each turn of the loop
+///     bytes ─▶ FrameSplitter ─▶ envelope ─▶ hot path ─▶ output ─▶ one send per socket read
+///                                   └─────▶ task ─▶ … ─▶ output ─▶ one send per loop iteration
 ///
-/// It lives on one loop, with the shard of that loop. A simple statement of that shard runs at once, between
-/// the read buffer and the output; whatever waits or is rare runs as a task. `Sendable` is unchecked because everything
-/// is touched on the loop only, and tasks of the session run there.
+/// A session belongs to one loop and its shard. A simple statement for that shard runs inline, from the read buffer
+/// into the output buffer. Anything that waits, or is rare, runs as a task. `Sendable` is unchecked because all state
+/// is accessed only on the loop, where the session's tasks also run.
 package final class Session: ConnectionHandler, @unchecked Sendable {
     let executor: ShardExecutor
     let replica: ReplicaShard
@@ -28,60 +28,60 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var output = ByteWriter(capacity: 4096)
     private(set) var version: ProtocolVersion = .v4
     private(set) var isStarted = false
-    /// Whether it is past the login too.
+    /// Whether authentication has completed as well.
     var isReady = false
     private(set) var isClosed = false
     var isFlushScheduled = false
-    /// Whether that flush has the answer to a write that waited for a sync: others of the same sync need no look at the clock.
+    /// Whether the scheduled flush responds to a synced write. Other writes of that sync then skip the clock read.
     var hasSyncedAnswers = false
-    /// Whether bytes of the client are being worked through, so that everything leaves at the end of it.
+    /// Whether input is being processed. The output is flushed once that finishes.
     var isReading = false
-    /// Whether nothing more is taken from the client for now.
+    /// Whether reading from the client is paused.
     var isPaused = false
-    /// Whether it is paused until others on the loop have had their turn.
+    /// Whether reading is paused to let other work on the loop run.
     var isYielding = false
-    /// Whether it has paused with bytes left, which the connection is still to show again.
+    /// Whether reading paused with unconsumed bytes, which the connection will deliver again.
     private(set) var hasLeftBytes = false
-    /// Whether nothing will be taken from the client ever again.
+    /// Whether reading has stopped permanently.
     var isEnding = false
-    /// Whether it ends once everything is answered.
+    /// Whether to close once all responses are sent.
     var isLeaving = false
     var isRetryScheduled = false
-    /// Whether the client sends no more: the connection ends with the last answer.
+    /// Whether the client has half-closed the connection. It closes after the last response.
     var hasInputEnded = false
     var keyspace: String?
-    /// Who has logged in; nil where nobody has to, and before.
+    /// Nil before login, and if authentication is disabled.
     var login: Login?
-    /// Whether its role may no longer log in. Requests that are still waiting are refused.
+    /// Whether the role may no longer log in. Requests that are still queued are rejected.
     var hasLostLogin: Bool = false
-    /// The certificate that logged it in; nil after a password.
+    /// The certificate used to log in; nil after a password login.
     var loginCertificate: PeerCertificate?
-    /// Whether its password was checked while the node knew its roles to be out of date.
+    /// Whether the password was checked while the node knew its roles to be out of date.
     var hasProvisionalPassword: Bool = false
-    /// The role of whoever has logged in; nil where nobody has to.
+    /// Nil if authentication is disabled.
     var role: String? { login?.actor.role }
     var isCheckingPassword = false
     var events: Set<EventType> = []
     private(set) var startup = StartupRequest(options: [:])
-    /// Whether the client wants to hear of it when there is too much, instead of having to wait.
+    /// Whether the client wants overload errors instead of backpressure.
     private(set) var throwsOnOverload = false
     let requests = RequestCount()
     var requestCount: Int64 { requests.value }
     var inFlightCount = 0
-    /// Requests whose tasks have not begun.
+    /// The number of requests whose tasks have not started.
     private(set) var unbegunCount = 0
-    /// Requests that are for other shards, by shard: those of this read of the connection, and reads that a shard has put off.
+    /// Requests to forward, by shard: those from the current socket read, and reads that a shard has deferred.
     var outgoing: [[ForwardedRequest]] = []
     var hasOutgoing = false
-    /// The custom payloads of requests that are on the hot path, by their streams.
+    /// The custom payloads of hot path requests, by stream ID.
     var payloads: [Int16: [UInt8]] = [:]
     var hasPayloads = false
-    /// When the request at hand began, on the monotonic clock: at the end of the one before it, or when its bytes came.
+    /// The monotonic start time of the current request: when the previous one finished, or when its bytes arrived.
     var clockNanoseconds: UInt64 = 0
     var load: SessionLoad?
     var handshakeTimer: (any LoopTimer)?
     var idleTimer: (any LoopTimer)?
-    /// When something came or left last, on the monotonic clock; kept only when connections may be too idle.
+    /// The monotonic time of the last traffic; maintained only if there is an idle timeout.
     var lastActiveNanoseconds: UInt64 = 0
     var identifier: UInt64 = 0
     let statements: StatementService
@@ -141,7 +141,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         return isClosed ? bytes.count : used
     }
 
-    /// Deals with whatever comes next; false when that takes more bytes.
+    /// Handles the next item of input, of any kind. Returns false if more bytes are needed.
     @inline(never)
     private func takeUnusual(_ bytes: UnsafeRawBufferPointer, _ used: inout Int) -> Bool {
         let rest = UnsafeRawBufferPointer(rebasing: bytes[used...])
@@ -156,7 +156,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             frames.writeError(fault.error.cqlError, stream: stream, into: &output)
             used += consumed
         case .unsupportedVersion(let client) where isStarted:
-            // Versions are agreed on at the start only: later, this is damage, and told in the version that is spoken.
+            // The version is negotiated only at startup. A later change is corruption, reported in the agreed version.
             let fault = FrameFault.versionChanged(got: client.number, connection: version)
             frames.writeError(fault.error.cqlError, stream: client.stream, into: &output)
             close()
@@ -169,16 +169,16 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         return true
     }
 
-    /// Goes on with the messages that the splitter has taken out of a compressed segment; what the connection holds is
-    /// shown again by itself.
+    /// Processes the messages that the splitter has already extracted from a compressed segment. The connection
+    /// redelivers its own unconsumed bytes.
     func workThroughHeld() {
         _ = received(UnsafeRawBufferPointer(start: nil, count: 0))
         isReading = false
         flush()
     }
 
-    /// Tells a client which versions there are. The connection stays usable when the whole message is here, since
-    /// drivers go on with another version on it.
+    /// Responds with the supported versions. The connection stays open if the complete message has arrived, because
+    /// drivers retry on it with another version.
     private func refuse(_ client: UnsupportedVersion, _ bytes: UnsafeRawBufferPointer) -> Int? {
         VersionNegotiation.write(client, into: &output)
         guard client.number > 2, bytes.count >= FrameHeader.byteCount else {
@@ -196,7 +196,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     package func receiveCompleted() {
         isReading = false
         noteActivity()
-        // Requests whose bytes count as in flight have looked at the limits for those themselves.
+        // Requests that count in-flight bytes have already checked the byte limits.
         var isTooMuch: Bool = inFlightCount > SessionLimits.streamLimit
         if !output.isEmpty, let connection {
             flush(to: connection)
@@ -322,9 +322,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     static let overloaded = CQLError.overloaded(
         message: "Server is in overloaded state. Cannot accept more requests at this point")
 
-    /// Runs a request as a task. Its bytes count as in flight until it is answered.
+    /// Runs a request as a task on the general path. Its bytes count as in flight until the response.
     ///
-    /// - Parameter isDrawn: whether it is traced although its client has not asked for that.
+    /// - Parameter isDrawn: whether the request was sampled for tracing.
     func runCold(_ header: FrameHeader, _ body: [UInt8], isDrawn: Bool = false, isCharged: Bool = false) {
         if throwsOnOverload, isFull {
             executor.requests.shedCount &+= 1
@@ -373,7 +373,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         scheduleFlush()
     }
 
-    /// Many rows leave at once, from where they are.
+    /// A large result is sent immediately from its own buffer, without a copy.
     private func write(_ reply: Reply, _ stream: Int16) {
         defer { extendLifetime(reply) }
         let isApart: Bool = frames.leavesApart(byteCount: reply.rows.count)

@@ -6,27 +6,27 @@ import Primitives
 package import Query
 import Synchronization
 
-/// The sessions of one shard. Confined to its loop, as they are; only `descriptions` may be asked from elsewhere.
+/// The sessions of one shard. Confined to its loop; only `descriptions` may be read from elsewhere.
 package final class ShardSessions: ClientSessions, @unchecked Sendable {
     private let described = Mutex<[UInt64: (client: ClientDescription, requests: RequestCount)]>([:])
     private let load: ClientLoad
     private let limits: SessionLimits
     private let time: any TimeSource
     let log: Logger
-    /// Whether requests go the general way, where they are audited. A copy for the hot path, as `slowNanoseconds` is.
+    /// Whether requests must take the general path to be audited. Cached for the hot path, like `slowNanoseconds`.
     private(set) var auditsRequests = false
     private var sessions: [UInt64: Session] = [:]
-    /// From how long on a request is slow.
+    /// The slow request threshold.
     private(set) var slowNanoseconds: UInt64 = .max
-    /// Who lets clients in; nil where everybody may come.
+    /// Nil if clients are not authenticated.
     let authenticator: Authenticator?
-    /// Used again for what goes to other shards.
+    /// A pool of reusable forwarded requests.
     var spareRequests: [ForwardedRequest] = []
     private var addresses: [UInt64: SocketAddress] = [:]
     private var next: UInt64 = 1
-    /// Requests of sessions that have ended.
+    /// The number of requests of closed sessions.
     private var formerRequestCount: Int64 = 0
-    /// Which versions of the protocol have come from where, and when last, in milliseconds since 1970.
+    /// When each protocol version was last seen from each address, in milliseconds since the Unix epoch.
     private var history: [ClientHistory.Origin: Int64] = [:]
     private static let historyLimit = 1_000
     private var refusals = LogLimiter()
@@ -45,7 +45,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         self.log = log
     }
 
-    /// Takes a session in; nil when there are too many.
+    /// Registers a session. Returns nil if a connection limit is reached.
     func admit(_ session: Session, _ address: SocketAddress) -> SessionLoad? {
         switch load.enter(address.host, limits) {
         case .refused(let setting, let limit):
@@ -68,7 +68,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         }
     }
 
-    /// Shows what has changed about a session to whoever lists the clients.
+    /// Updates a session's entry in the list of clients.
     func note(_ session: Session) {
         guard let address = addresses[session.identifier] else { return }
         let description = session.description(address)
@@ -85,17 +85,17 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         load.leave(address.host)
     }
 
-    /// All of them, in the order in which they came.
+    /// In order of connection.
     var all: [Session] { sessions.keys.sorted().compactMap { sessions[$0] } }
 
-    /// What clients are told that the server knows.
+    /// The options of the SUPPORTED response.
     var supportedOptions: [String: [String]] {
         var options: [String: [String]] = SupportedOptions.standard(languageVersion: ServerVersions.cql)
         options["MARTLET_RELEASE"] = [Release.name]
         let methods: [AccessOptions.Method] = authenticator?.options.methods ?? []
         if methods.count > 1 { options["AUTHENTICATORS"] = methods.map(\.rawValue) }
-        // Drivers that know shards by ScyllaDB's options send each request over a connection of the shard that has the row:
-        // its algorithm with no ignored bits is that of `ShardSlices`.
+        // Shard-aware drivers read ScyllaDB's options and send each request to the shard that owns the row. ScyllaDB's
+        // algorithm with no ignored bits matches `ShardSlices`.
         if shard.count > 1 {
             options["SCYLLA_SHARD"] = ["\(shard.index)"]
             options["SCYLLA_NR_SHARDS"] = ["\(shard.count)"]
@@ -119,10 +119,9 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         for key in sessions.keys.sorted() { sessions[key]?.tell(event) }
     }
 
-    /// How many sessions have requests under way.
     package var busyCount: Int { sessions.values.count { $0.inFlightCount > 0 } }
 
-    /// Takes no more requests; those that have been taken are answered.
+    /// Stops reading requests. Those already read still get a response.
     package func pauseAll() {
         for key in sessions.keys.sorted() { sessions[key]?.pauseForGood() }
     }
@@ -134,7 +133,6 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         history[origin] = time.wallMicroseconds / 1_000
     }
 
-    /// What the sessions have done so far.
     package var counts: ClientHistory {
         var counts = ClientHistory()
         counts.requestCount = formerRequestCount
@@ -155,7 +153,6 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         for key in sessions.keys.sorted() { sessions[key]?.close() }
     }
 
-    /// The connections as they are.
     package var descriptions: [ClientDescription] {
         described.withLock { found in found.keys.sorted().compactMap { found[$0] } }.map { known in
             var client: ClientDescription = known.client
