@@ -1,13 +1,13 @@
 import Administration
 package import NodeCore
 
-/// Who may use the admin port: the names and passwords of the file `admin_password_file`.
+/// The users of the admin port, from the file named by `admin_password_file`.
 package struct AdminAccess: Sendable {
     private let passwords: [[UInt8]: [UInt8]]
 
-    /// - Parameter text: of the file: on each line a name and a password with a blank between, as in Java's
-    ///   `jmxremote.password`; lines that are empty or begin with `#` say nothing.
-    /// - Throws: a sentence that names the line that is not understood.
+    /// - Parameter text: the file's contents, with one name and password per line, separated by whitespace as in Java's
+    ///   `jmxremote.password`. Empty lines and lines that start with `#` are ignored.
+    /// - Throws: an error that names the invalid line.
     package init(text: String) throws(ConfigurationError) {
         var passwords: [[UInt8]: [UInt8]] = [:]
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
@@ -26,13 +26,13 @@ package struct AdminAccess: Sendable {
 
     func admits(_ request: HTTPRequest) -> Bool {
         guard let given = request.header("authorization").flatMap({ BasicCredentials.parse($0) }) else { return false }
-        // Somebody who is not known is compared too, so that names cannot be found out by the time it takes.
+        // Compare for unknown users too, so that timing does not reveal which names exist.
         let known: [UInt8]? = passwords[Array(given.user.utf8)]
         let isSame: Bool = AdminAccess.areEqual(Array(given.password.utf8), known ?? Array("\(given.user)?".utf8))
         return known != nil && isSame
     }
 
-    /// Compares in a time that depends on the length of what was given, and not on where it differs.
+    /// Compares in a time that depends only on the length of `given`, not on where it differs.
     private static func areEqual(_ given: [UInt8], _ known: [UInt8]) -> Bool {
         var difference: Int = given.count ^ known.count
         for index in given.indices { difference |= Int(given[index] ^ known[index % known.count]) }

@@ -6,14 +6,14 @@ package import Logging
 package import NodeCore
 package import Query
 
-/// The admin port over the life of a node: open before the node has started, closed when it has stopped.
+/// The admin port. It opens before the node starts and closes after the node stops.
 package final class AdminPort: NodeManagement {
     let administration: LiveAdministration
-    /// Nil when the configuration wants none.
+    /// Nil if the admin port is disabled.
     private let server: AdminServer?
-    /// Where operators have roles; nil where they have none.
+    /// Nil unless operators authenticate with CQL roles.
     private let roles: AdminRoles?
-    /// The port for probes alone; nil when the configuration wants none.
+    /// Nil if the probe port is disabled.
     private let probes: AdminServer?
 
     package var address: SocketAddress? { server?.address }
@@ -72,7 +72,7 @@ package final class AdminPort: NodeManagement {
         return server
     }
 
-    /// The port that whatever watches, balances and restarts nodes asks, from other machines too and without a password.
+    /// Opens the port for monitors, load balancers and orchestrators. It may be remote and needs no password.
     private static func openProbes(
         _ configuration: NodeConfiguration, _ administration: LiveAdministration, on host: Host, _ log: Logger
     ) async throws -> AdminServer? {
@@ -138,7 +138,7 @@ package final class AdminPort: NodeManagement {
         return AdminRoles()
     }
 
-    /// Who may use the port; everybody who can connect when the configuration names no file of passwords.
+    /// Loads the password file. Returns nil if none is configured, in which case anyone who can connect has access.
     private static func access(_ configuration: NodeConfiguration, _ host: Host) async throws -> AdminAccess? {
         let path: String = configuration.text("admin_password_file")
         if path.isEmpty { return nil }
@@ -146,7 +146,7 @@ package final class AdminPort: NodeManagement {
         return try AdminAccess(text: String(decoding: bytes, as: UTF8.self))
     }
 
-    /// Other machines may reach the port only when it asks for passwords, and nobody in between can read them.
+    /// Returns the address to bind. A non-loopback address requires both authentication and TLS.
     private static func address(_ configuration: NodeConfiguration, _ port: Int, _ host: Host) async throws
         -> SocketAddress
     {

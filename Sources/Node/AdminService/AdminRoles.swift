@@ -8,20 +8,20 @@ import Primitives
 import Query
 import Synchronization
 
-/// The roles of clients, at the admin port: `SELECT ON ALL MBEANS` is for looking, `EXECUTE ON ALL MBEANS` for changing,
-/// as it is for operators of Cassandra.
+/// Authorizes admin requests with CQL roles. As in Cassandra, `SELECT ON ALL MBEANS` permits reading and `EXECUTE ON
+/// ALL MBEANS` permits changes.
 package final class AdminRoles: Sendable {
-    /// Nil while the node does not know its cluster.
+    /// Nil until the node has found its cluster.
     private let held = Mutex<Authenticator?>(nil)
 
-    /// Waits for metadata that the node has heard of, and says why it has not come.
+    /// Waits for newer metadata that the node knows to exist, and returns why if it does not arrive.
     private let catchUp = Hook<@Sendable () async -> StaleMetadata?>()
 
     package init() {}
 
     package func take(_ authenticator: Authenticator) { held.withLock { $0 = authenticator } }
 
-    /// Has requests refused while the node may lack changes of roles and permissions.
+    /// Rejects requests while the node may be missing changes to roles and permissions.
     func refuseWhileStale(_ catchUp: @escaping @Sendable () async -> StaleMetadata?) {
         self.catchUp.set(catchUp)
     }
@@ -32,7 +32,7 @@ package final class AdminRoles: Sendable {
         return held.withLock { $0 }?.role(of: certificate)
     }
 
-    /// Why a request is not answered; nil when it is. Sets the role of a caller who is authenticated.
+    /// Returns the rejection of a request, or nil if it is allowed. Sets the role of an authenticated caller.
     func refusal(of request: HTTPRequest, from caller: inout AdminCaller, changes: Bool) async -> AdminAnswer? {
         guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
             return .failure(status: 503, reason: "The node is starting and has not loaded the cluster's roles yet.")
@@ -63,7 +63,7 @@ package final class AdminRoles: Sendable {
             return .failure(status: 401, reason: "The role \(role) no longer exists.")
         }
         caller.role = role
-        // Where rights are asked for nowhere, those who may everything are left.
+        // Without an authorizer, only superusers are allowed.
         let permissions: PermissionSet = actor.isChecked || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
         let isAllowed: Bool =
             changes ? permissions.contains(.execute) : !permissions.isDisjoint(with: [.select, .describe, .execute])

@@ -4,12 +4,12 @@ import NodeCore
 import Query
 import Storage
 
-/// Something that operators can ask at one path.
+/// The handler for one method and path of the admin port.
 package struct AdminRoute: Sendable {
     package enum Method: String, Sendable {
-        /// For looking; HEAD comes with it.
+        /// For reads; also serves HEAD.
         case get = "GET"
-        /// For changing.
+        /// For changes.
         case post = "POST"
     }
 
@@ -26,7 +26,7 @@ package struct AdminRoute: Sendable {
         self.answer = { (request, _) throws(AdminFailure) in try await answer(request) }
     }
 
-    /// A path whose answer depends on who asks.
+    /// Creates a route whose response depends on the caller.
     init(
         _ method: Method, _ path: String,
         forCaller answer: @escaping @Sendable (HTTPRequest, AdminCaller) async throws(AdminFailure) -> AdminAnswer
@@ -36,14 +36,14 @@ package struct AdminRoute: Sendable {
         self.answer = answer
     }
 
-    /// A path that answers with JSON.
+    /// A GET route that responds with JSON.
     static func get(
         _ path: String, _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> JSONValue
     ) -> AdminRoute {
         AdminRoute(.get, path) { (request) throws(AdminFailure) in .json(try await answer(request)) }
     }
 
-    /// A path that changes something, and answers with nothing but that it is done.
+    /// A POST route that responds with an empty object on success.
     static func change(
         _ path: String, _ change: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> Void
     ) -> AdminRoute {
@@ -53,16 +53,16 @@ package struct AdminRoute: Sendable {
         }
     }
 
-    /// A path that changes something, and answers with what that has come to.
+    /// A POST route that responds with a JSON result.
     static func post(
         _ path: String, _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> JSONValue
     ) -> AdminRoute {
         AdminRoute(.post, path) { (request) throws(AdminFailure) in .json(try await answer(request)) }
     }
 
-    /// A path that begins work which takes long. The answer is a line of JSON from time to time that says how far it is,
-    /// and one that says how it has ended; with `wait=false` it is the first of them alone. The work goes on when the
-    /// connection ends.
+    /// A POST route that starts a long-running operation. The response is a stream of JSON lines with the progress, and
+    /// finally the outcome; with `wait=false` it is only the first line. The operation continues if the connection
+    /// closes.
     static func work(
         _ path: String, _ begin: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> Operation
     ) -> AdminRoute {
@@ -74,20 +74,19 @@ package struct AdminRoute: Sendable {
     }
 }
 
-/// What an operator gets.
+/// The response to an admin request.
 package enum AdminAnswer: Sendable {
     case json(JSONValue)
     case text([UInt8], contentType: String)
-    /// The page for people.
+    /// The HTML page of the dashboard.
     case page([UInt8])
-    /// Lines that tell how far the work is.
+    /// A stream of progress lines.
     case operation(Operation)
-    /// Nothing that was asked for.
     case failure(status: Int, reason: String)
 }
 
 extension HTTPRequest {
-    /// A parameter that is a number; the usual one when it is not given.
+    /// Returns an integer parameter, or `usual` if it is absent.
     func number(_ name: String, usual: Int, in range: ClosedRange<Int>) throws(AdminFailure) -> Int {
         guard let text = parameter(name) else { return usual }
         guard let value = Int(text), range.contains(value) else {
@@ -96,14 +95,14 @@ extension HTTPRequest {
         return value
     }
 
-    /// A parameter that is `true` or `false`; nil when it is not given.
+    /// Returns a `true` or `false` parameter, or nil if it is absent.
     func boolean(_ name: String) throws(AdminFailure) -> Bool? {
         guard let text = parameter(name) else { return nil }
         guard let value = Bool(text.lowercased()) else { throw .invalid("\(name) must be true or false, not \(text).") }
         return value
     }
 
-    /// Refuses empty filters of a deletion, such as an unset variable of a script: they would select everything.
+    /// Rejects empty filters of a deletion, such as an unset script variable: they would select everything.
     func refuseEmpty(_ names: String...) throws(AdminFailure) {
         guard let empty = query.first(where: { $0.value.isEmpty && names.contains($0.name) }) else { return }
         throw .invalid("The parameter \(empty.name) is empty: give it a value, or omit it.")
@@ -117,7 +116,7 @@ extension HTTPRequest {
         }
     }
 
-    /// Refuses what a destructive route would ignore: without its filter, the request would affect more than was meant.
+    /// Rejects input that a destructive route would ignore: without its filter, the request would affect too much.
     func refuseParameters(except names: String...) throws(AdminFailure) {
         try refuseBody()
         guard let other = query.first(where: { $0.name != "wait" && !names.contains($0.name) }) else { return }
@@ -125,7 +124,7 @@ extension HTTPRequest {
     }
 }
 
-/// Carries something out, with what goes wrong in words.
+/// Runs `body`, and converts any error to an `AdminFailure`.
 func carryOut<Value: Sendable>(
     _ body: () async throws -> Value
 ) async throws(AdminFailure) -> Value {

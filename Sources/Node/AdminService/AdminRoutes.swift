@@ -2,17 +2,17 @@ package import Administration
 import DataModel
 import NodeCore
 
-/// From requests to the admin port to what the node does, and back.
+/// Authorizes admin requests, dispatches them to their routes and builds the HTTP responses.
 package struct AdminRoutes: Sendable {
-    /// By path; one for each method that it is for.
+    /// By path, with one route for each supported method.
     private let routes: [String: [AdminRoute]]
     private let node: any NodeAdministration
-    /// What tells nothing but whether the node works, for those who watch it and have no password.
+    /// The paths that need no authentication. They reveal only whether the node works.
     private static let open: Set<String> = ["/health", "/ready"]
 
-    /// Who may ask; everybody who can connect when nil.
+    /// The password file; nil if none is configured.
     private let access: AdminAccess?
-    /// Asks for roles of the cluster instead; nil where it does not.
+    /// Role-based authorization, used instead of the password file; nil if disabled.
     private let roles: AdminRoles?
     private let isForProbesOnly: Bool
 
@@ -33,23 +33,22 @@ package struct AdminRoutes: Sendable {
         self.isForProbesOnly = isForProbesOnly
     }
 
-    /// What machines ask of a node that watch, balance and restart it: for a port that others reach without a password.
-    /// Nothing changes by it.
+    /// The read-only routes of the unauthenticated probe port, for monitors, load balancers and orchestrators.
     package static func probes(_ node: any NodeAdministration) -> AdminRoutes {
         let paths: Set<String> = ["/health", "/ready", "/stop", "/metrics"]
         let known: [AdminRoute] = (standard(node) + node.routes).filter { $0.method == .get && paths.contains($0.path) }
         return AdminRoutes(node, known, access: nil, isForProbesOnly: true)
     }
 
-    /// Reading with GET, changing with POST; a path that is not known, or not with this method, changes nothing.
+    /// Handles a request: GET reads and POST changes. An unknown path or method changes nothing.
     package func answer(_ request: HTTPRequest, from caller: AdminCaller = AdminCaller()) async -> AdminAnswer {
-        // A browser says from which page a request comes; none but the node's own has business here, and could otherwise
-        // do what its visitor may.
+        // Prevents cross-site request forgery: a page from another origin could otherwise act with its visitor's
+        // permissions.
         if let origin = request.header("origin"), !AdminRoutes.isOwn(origin, of: request) {
             return .failure(status: 403, reason: "Cross-origin requests are not allowed.")
         }
-        // A page can have its own name lead to this machine, and then asks as if this node were where it comes from.
-        // Where passwords are asked for it learns nothing, and of the port for probes nothing that is not for everybody.
+        // Prevents DNS rebinding, in which a page points its own name at this machine to appear same-origin. That gains
+        // nothing if passwords are required, or on the probe port, whose data is public.
         if access == nil, roles == nil, !isForProbesOnly, let name = request.header("host"), !AdminRoutes.isLocal(name)
         {
             return .failure(
@@ -96,15 +95,15 @@ package struct AdminRoutes: Sendable {
         }
     }
 
-    /// Whether a request comes from the page that this port has given.
+    /// Whether a request comes from the page that this port serves.
     private static func isOwn(_ origin: String, of request: HTTPRequest) -> Bool {
         guard let host = request.header("host"), let scheme = origin.firstRange(of: "://") else { return false }
         return ["http", "https"].contains(origin[..<scheme.lowerBound])
             && origin[scheme.upperBound...].lowercased() == host.lowercased()
     }
 
-    /// Whether the host of a request is an address, or a name that nobody outside can have: localhost, or one without
-    /// a domain.
+    /// Whether the Host header is an IP address or a name that an outsider cannot own: localhost, or a name without a
+    /// domain.
     static func isLocal(_ authority: String) -> Bool {
         if authority.hasPrefix("[") { return true }
         var name: Substring = authority.lowercased().prefix { $0 != ":" }
@@ -113,7 +112,7 @@ package struct AdminRoutes: Sendable {
         return isAddress || !name.contains(".") || name.hasSuffix(".localhost") || name == "localhost.localdomain"
     }
 
-    /// The answer as a message; nil for one that comes line by line.
+    /// Builds the HTTP response. Returns nil for a streamed answer.
     package func response(_ answer: AdminAnswer, to request: HTTPRequest) -> HTTPResponse? {
         switch answer {
         case .json(let json): return HTTPResponse(status: 200, body: Array((json.compactText + "\n").utf8))
@@ -131,7 +130,7 @@ package struct AdminRoutes: Sendable {
         }
     }
 
-    /// The paths for looking and those for changing, ascending.
+    /// The sorted GET paths and POST paths.
     package var reading: [String] { all.filter { $0.method == .get }.map(\.path).sorted() }
     package var changing: [String] { all.filter { $0.method == .post }.map(\.path).sorted() }
 
@@ -145,10 +144,10 @@ package struct AdminRoutes: Sendable {
         HTTPResponse(status: status, body: Array((FailureReport(reason: reason).json.compactText + "\n").utf8))
     }
 
-    /// The paths for what every node can tell.
+    /// The routes that every node provides.
     private static func standard(_ node: any NodeAdministration) -> [AdminRoute] {
         [
-            // The process lives when it answers at all.
+            // Any response shows that the process is alive.
             .get("/health") { _ throws(AdminFailure) in .record(["alive": .boolean(true)]) },
             .get("/ready") { (_) throws(AdminFailure) in
                 let readiness: Readiness = await node.nodeStatus.readiness()

@@ -3,14 +3,14 @@ package import Environment
 import NodeCore
 import Primitives
 
-/// The admin port of a node: HTTP/1.1 with JSON, for `martlet nodetool`, for scripts and for whatever watches the node.
+/// The server of the admin port: HTTP/1.1 with JSON, for `martlet nodetool`, scripts and monitoring.
 ///
-/// All of it lives on loop 0. What a stranger may cost is bounded: connections, bytes of a request, and how long a
-/// request may take to arrive.
+/// It runs entirely on loop 0. The cost of an untrusted client is bounded by limits on the number of connections, the
+/// request size, and the time a request may take to arrive.
 package final class AdminServer: Sendable {
     package struct Limits: Sendable {
         package var connections = 64
-        /// How long a connection may take to send a request, and may be silent between requests.
+        /// How long a connection may take to send a request, or stay idle between requests.
         package var patience: Duration = .seconds(30)
 
         package init() {}
@@ -28,7 +28,7 @@ package final class AdminServer: Sendable {
         self.loop = loop
     }
 
-    /// Begins to listen.
+    /// Starts listening.
     package static func start(
         at address: SocketAddress, for node: any NodeAdministration, access: AdminAccess? = nil,
         security: (any TransportSecurity)? = nil, limits: Limits = Limits(), on host: Host
@@ -37,7 +37,7 @@ package final class AdminServer: Sendable {
             at: address, with: AdminRoutes(node, access: access), security: security, limits: limits, on: host)
     }
 
-    /// - Parameter routes: what is answered.
+    /// Starts listening with the given routes.
     package static func start(
         at address: SocketAddress, with routes: AdminRoutes, security: (any TransportSecurity)? = nil,
         limits: Limits = Limits(), on host: Host
@@ -50,7 +50,7 @@ package final class AdminServer: Sendable {
         return AdminServer(listener: listener, door: door, loop: loop)
     }
 
-    /// Stops listening and ends all connections.
+    /// Stops listening and closes all connections.
     package func stop() async {
         await listener.close()
         let (loop, door) = (self.loop, self.door)
@@ -63,13 +63,13 @@ package final class AdminServer: Sendable {
     }
 }
 
-/// Who a request to the admin port comes from, as far as the connection tells.
+/// The sender of an admin request, as far as the connection identifies it.
 package struct AdminCaller: Equatable, Sendable {
-    /// Nil when the connection has ended meanwhile.
+    /// Nil if the connection has already closed.
     package var address: SocketAddress?
-    /// What was shown, and stands on one of `admin_tls_trusted_certificates`.
+    /// The client certificate, verified against `admin_tls_trusted_certificates`.
     package var certificate: PeerCertificate?
-    /// The authenticated role; nil where the port does not use roles.
+    /// The authenticated role; nil if the port does not use roles.
     var role: String?
 
     package init(address: SocketAddress? = nil, certificate: PeerCertificate? = nil) {
@@ -78,9 +78,9 @@ package struct AdminCaller: Equatable, Sendable {
     }
 }
 
-/// What the connections of an admin port share.
+/// The state shared by the connections of an admin port.
 ///
-/// `Sendable` is unchecked because the connections change only on the loop.
+/// `Sendable` is unchecked because `connections` changes only on the loop.
 final class AdminDoor: @unchecked Sendable {
     let routes: AdminRoutes
     let limits: AdminServer.Limits
@@ -97,7 +97,7 @@ final class AdminDoor: @unchecked Sendable {
         self.time = time
     }
 
-    /// False when there are too many already.
+    /// Registers a connection. Returns false if the limit is reached.
     func enter(_ connection: AdminConnection) -> Bool {
         guard connections.count < limits.connections else { return false }
         connections[ObjectIdentifier(connection)] = connection
@@ -113,14 +113,14 @@ final class AdminDoor: @unchecked Sendable {
     }
 }
 
-/// One connection to the admin port. It works on one request at a time; what comes meanwhile waits in the network.
+/// One connection to the admin port. It handles one request at a time; further input waits in the socket.
 ///
 /// `Sendable` is unchecked because everything happens on the loop.
 final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     private enum State {
         case reading
         case answering
-        /// The last answer is on its way, or the stream has ended.
+        /// The last response is being sent, or the stream has ended.
         case ended
     }
 
@@ -167,14 +167,14 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         if hasInputEnded, state == .reading { end() }
     }
 
-    /// Who asks and then sends no more is answered.
+    /// A client that half-closes after its request still gets the response.
     func inputEnded() -> Bool {
         hasInputEnded = true
         return state != .reading
     }
 
     func drained() {
-        // Nobody reads answers as fast as they could be asked for: the next request waits for the last answer to leave.
+        // Requests can arrive faster than responses are read, so the next one waits until the last response is sent.
         if state == .reading { connection?.resumeReading() }
     }
 
@@ -205,17 +205,17 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         }
     }
 
-    // MARK: Work that takes long
+    // MARK: Long-running operations
 
     private static let lineType = HTTPResponse.lineStreamType
-    /// A line comes at least this often, so that whoever waits knows that the node lives.
+    /// A line is sent at least this often, so that the client can tell that the node is alive.
     private static let lineInterval: Duration = .milliseconds(500)
-    /// What a reader who does not keep up may leave unread before lines are left out.
+    /// Progress lines are skipped while a slow reader has more unsent bytes than this.
     private static let unreadLimit = 64 << 10
-    /// Answers are handed to the network in parts, whose memory is used again for the next ones.
+    /// Responses are sent in chunks of this size, so that the buffer memory is reused.
     private static let partByteCount = 64 << 10
 
-    /// Tells how far the work is until it has ended, or nobody listens any more.
+    /// Streams progress until the operation finishes or the client disconnects.
     private func follow(_ operation: Operation) async {
         loop.execute { [self] in write(HTTPResponse.streamHead(contentType: AdminConnection.lineType), isLast: false) }
         var pause: Duration = .milliseconds(2)

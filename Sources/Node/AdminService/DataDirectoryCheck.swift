@@ -3,7 +3,7 @@ package import Logging
 import NodeCore
 import TableFiles
 
-/// Tells the operator at startup about SSTables in the data directory that the node does not load. It changes no file.
+/// Warns at startup about SSTables in the data directory that the node does not load. It changes no files.
 package enum DataDirectoryCheck {
     /// - Throws: after a restore by Medusa, which would report success if the node started.
     package static func run(_ directory: String, on disk: any Disk, _ log: Logger) async throws {

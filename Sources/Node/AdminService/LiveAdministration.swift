@@ -6,13 +6,14 @@ import NodeCore
 import Query
 import Storage
 
-/// Returns the bytes that the process has in use, and the bytes of the machine.
+/// Returns the resident memory of the process and the machine's total memory, in bytes.
 typealias MemoryProbe = @Sendable () -> (resident: Int, machine: Int)
 
-/// Assembles the groups of admin routes, and gives each what it uses.
+/// Assembles the groups of admin routes and their dependencies.
 ///
-/// It is there before the parts of the node are, so that the admin port can say that the node starts. A new group is
-/// one more entry of `routes`; work that takes long is begun with `operations.begin` and put behind `AdminRoute.work`.
+/// It exists before the node's components do, so that the admin port can report that the node is starting. To add a
+/// group, add an entry to `routes`. Start long-running work with `operations.begin`, and expose it with
+/// `AdminRoute.work`.
 final class LiveAdministration: NodeAdministration {
     let nodeStatus: any NodeReporting
     let clusterStatus: any ClusterReporting
@@ -88,7 +89,7 @@ final class LiveAdministration: NodeAdministration {
         self.routes = Array(groups.joined())
     }
 
-    /// The node has all its parts now.
+    /// Called once all of the node's components exist.
     func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
         self.logs.take(logs)
         parts.engine.describeTables { [weak log = parts.metadata] in

@@ -2,18 +2,18 @@ package import Administration
 package import Environment
 import NodeCore
 
-/// What an operator may ask of a node and have it do, whatever carries the question.
+/// The operator's interface to a node, independent of the transport.
 ///
-/// `AdminServer` puts it on the admin port; `LiveAdministration` implements it over the parts of a node. Methods may be
-/// called from anywhere; those that throw throw `.unavailable` while the node starts or stops.
+/// `AdminServer` exposes it on the admin port, and `LiveAdministration` implements it for a running node. Methods may
+/// be called from any thread. Throwing methods throw `.unavailable` while the node is starting or stopping.
 package protocol NodeAdministration: Sendable {
     var nodeStatus: any NodeReporting { get }
     var clusterStatus: any ClusterReporting { get }
     var stopAdvisor: any StopAdvising { get }
     var handoffControl: any HandoffControl { get }
-    /// Nil where requests are not audited.
+    /// Nil if requests are not audited.
     var auditor: (any AdminAuditing)? { get }
-    /// Paths of its own, beside those that every node has.
+    /// Routes in addition to the common ones.
     var routes: [AdminRoute] { get }
 }
 
@@ -32,26 +32,24 @@ package protocol NodeReporting: Sendable {
 /// Reports on the cluster, as one node sees it.
 package protocol ClusterReporting: Sendable {
     /// - Parameters:
-    ///   - keyspace: for which ownership is counted; nil for all, as far as they are replicated alike.
-    ///   - includesTokens: whether the tokens are wanted, and not their number only.
-    /// - Throws: `.invalid` when there is no such keyspace.
+    ///   - keyspace: the keyspace for which ownership is computed; nil for all, provided their replication is the same.
+    ///   - includesTokens: whether to list the tokens, and not only count them.
+    /// - Throws: `.invalid` if the keyspace does not exist.
     func ring(keyspace: String?, includesTokens: Bool) async throws(AdminFailure) -> RingReport
     func cluster() async throws(AdminFailure) -> ClusterReport
     func upgrade() async throws(AdminFailure) -> UpgradeReport
     func gossip() async throws(AdminFailure) -> GossipReport
     func failureDetector() async throws(AdminFailure) -> DetectorReport
-    /// The replicas of a partition.
+    /// Returns the replicas of a partition.
     ///
-    /// - Parameter key: its key as text; the columns of a composite key are separated by `:`.
-    /// - Throws: `.invalid` when there is no such table, or the key is no value of its type.
+    /// - Parameter key: the partition key as text; the columns of a composite key are separated by `:`.
+    /// - Throws: `.invalid` if the table does not exist, or the key is not valid for its type.
     func replicas(keyspace: String, table: String, key: String) async throws(AdminFailure) -> ReplicasReport
 }
 
 /// Advises on stopping a node.
 package protocol StopAdvising: Sendable {
-    /// Whether the node may be stopped now.
-    ///
-    /// - Parameter patience: for how long it is waited until it may.
+    /// Returns whether the node may be stopped now, waiting up to `patience` for that to become true.
     func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice
 }
 
@@ -60,19 +58,19 @@ package protocol HandoffControl: Sendable {
     func handoff() async throws(AdminFailure) -> HandoffReport
     func setHandoff(enabled: Bool) async throws(AdminFailure)
     func pendingHints() async throws(AdminFailure) -> PendingHintsReport
-    /// Forgets hints.
+    /// Deletes stored hints.
     ///
-    /// - Parameter node: of one node, by its host id or its address; of all when nil.
-    /// - Throws: `.invalid` when the node is unknown.
+    /// - Parameter node: the host ID or address of the hints' target; nil for all targets.
+    /// - Throws: `.invalid` if the node is unknown.
     func truncateHints(of node: String?) async throws(AdminFailure)
 }
 
-/// Records changes and refused requests at the admin port.
+/// Records changes and rejected requests at the admin port.
 package protocol AdminAuditing: Sendable {
-    /// Is told of each request that changes something, before it does.
+    /// Called before each request that changes something.
     func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
-    /// Is told of somebody whose name or password is wrong.
+    /// Called when authentication fails.
     func hasRefused(_ user: String?, from address: SocketAddress?)
-    /// Is told of an authenticated user who lacks the permission for a request.
+    /// Called when an authenticated user lacks the permission for a request.
     func hasForbidden(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
 }

@@ -34,13 +34,13 @@ struct PartsSource<Parts>: Sendable {
         self.narrow = narrow
     }
 
-    /// Whether the node has no parts yet that could be asked.
+    /// Whether the node's components are not available yet.
     var isStarting: Bool {
         if case .starting = lifecycle.now { return true }
         return false
     }
 
-    /// What the node consists of, and the newest of the cluster's metadata that it has.
+    /// Returns the node's components and its latest cluster metadata.
     func current() throws(AdminFailure) -> (parts: Parts, metadata: ClusterMetadata) {
         switch lifecycle.now {
         case .starting: throw .unavailable("The node is starting.")

@@ -6,10 +6,10 @@ package import Primitives
 import Query
 import Synchronization
 
-/// A piece of work for an operator that takes long: what it is, how far it is, and how it has ended.
+/// A long-running operator task, such as a repair or compaction, with its progress and outcome.
 ///
-/// Repairs, compactions and their like are begun with `Operations.begin`; whoever carries them out says how far they are
-/// with `note`, or gives a way to find out. Nobody has to look: the work lives for itself.
+/// It is started with `Operations.begin`. The task reports progress with `note`, or provides a callback with `measure`.
+/// It runs whether or not any client follows it.
 package final class Operation: Sendable {
     private struct Life {
         var state: OperationReport.State = .running
@@ -40,7 +40,7 @@ package final class Operation: Sendable {
         self.startedMilliseconds = time.wallMicroseconds / 1_000
     }
 
-    // MARK: For whoever does it
+    // MARK: For the task
 
     package func note(done: Int, of total: Int, unit: String = "bytes") {
         life.withLock { life in
@@ -50,22 +50,22 @@ package final class Operation: Sendable {
         }
     }
 
-    /// Says what is being done now.
+    /// Sets the description of the current activity.
     package func note(_ activity: String) {
         life.withLock { $0.activity = activity }
     }
 
-    /// Says how to find out how far the work is, in bytes.
+    /// Sets a callback that returns the progress in bytes.
     package func measure(_ measure: @escaping @Sendable () async -> (done: Int, total: Int)?) {
         life.withLock { $0.measure = measure }
     }
 
-    /// Says how the work is ended early; an error tells why it goes on.
+    /// Sets a callback that stops the task early. It throws if the task cannot be stopped.
     package func whenStopped(_ stop: @escaping @Sendable () async throws -> Void) {
         life.withLock { $0.stop = stop }
     }
 
-    /// Whether somebody wants it ended; asked between its steps.
+    /// Whether a stop was requested. The task checks this between steps.
     package var isStopWanted: Bool { life.withLock(\.isStopWanted) }
 
     func end(_ state: OperationReport.State, reason: String? = nil, result: JSONValue = .null) {
@@ -81,13 +81,13 @@ package final class Operation: Sendable {
         }
     }
 
-    // MARK: For whoever looks
+    // MARK: For observers
 
     var hasEnded: Bool { life.withLock { $0.state != .running } }
 
-    /// Asks the work to end.
+    /// Asks the task to stop.
     ///
-    /// - Throws: why it goes on.
+    /// - Throws: the reason why it cannot be stopped.
     func stop() async throws {
         let stop = life.withLock { life in
             life.isStopWanted = true
@@ -96,7 +96,7 @@ package final class Operation: Sendable {
         try await stop?()
     }
 
-    /// How it is now.
+    /// Refreshes the progress and returns a report.
     func present() async -> OperationReport {
         let measure = life.withLock { $0.measure }
         if let found = await measure?() {
@@ -120,7 +120,7 @@ package final class Operation: Sendable {
     }
 }
 
-/// The operations of a node: those that run, and the last ones that have ended.
+/// A node's running operations, and the most recently finished ones.
 package final class Operations: Sendable {
     private static let keptCount = 64
 
@@ -131,12 +131,12 @@ package final class Operations: Sendable {
         self.host = host
     }
 
-    /// Begins a piece of work, on loop 0.
+    /// Starts an operation on loop 0.
     ///
     /// - Parameters:
-    ///   - name: what it is called.
-    ///   - body: does it, and returns what it has come to. What it throws is why it has failed; `CancellationError`
-    ///     that it was ended early.
+    ///   - name: the name shown in reports.
+    ///   - body: does the work and returns the result. An error fails the operation, and `CancellationError` marks it
+    ///     as stopped.
     package func begin(
         _ name: String, _ body: @escaping @Sendable (Operation) async throws -> JSONValue
     ) -> Operation {
@@ -162,7 +162,7 @@ package final class Operations: Sendable {
         return operation
     }
 
-    /// All that are known, oldest first.
+    /// Oldest first.
     var known: [Operation] { all.withLock { $0 } }
 
     func find(_ id: String) -> Operation? { known.first { $0.id.description == id } }

@@ -25,7 +25,7 @@ extension QueryRows {
         return rows
     }
 
-    /// The values of all rows, each as the text of a JSON value.
+    /// The values of all rows, each encoded as JSON.
     var jsonTexts: [[String]] {
         values.map { row in
             zip(metadata.columns, row).map { column, value in

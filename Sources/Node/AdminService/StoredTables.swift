@@ -7,7 +7,7 @@ import Query
 
 /// Finds the tables that have SSTables.
 enum StoredTables {
-    /// All tables that are in files.
+    /// Returns all tables that are neither virtual nor computed.
     static func all(in schema: Schema) -> [TableDefinition] {
         schema.sortedKeyspaces.filter { !$0.isVirtual }.flatMap(\.sortedTables).filter {
             !SystemTables.isComputed($0.keyspace, $0.name)
@@ -47,7 +47,7 @@ extension PartsSource {
         return (tables + logs).filter { seen.insert($0.id).inserted }
     }
 
-    /// The chosen tables without change logs. It refuses a request that names one.
+    /// The chosen tables without change logs. Rejects a request that names one.
     func chosenVisibleTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
         let names: [String] = request.parameters("table") + request.parameters("tables")
         if let name = names.first(where: { $0.hasSuffix(TableDefinition.changeLogSuffix) }) {

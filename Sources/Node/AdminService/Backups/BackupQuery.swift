@@ -3,8 +3,8 @@ import CQL
 import DataModel
 import NodeCore
 
-/// Reads the query of an admin request as a backup statement. Parameters that are not taken become its options, so
-/// none is ignored.
+/// Parses the query of an admin request as a backup statement. Unconsumed parameters become its options, so none is
+/// ignored.
 struct BackupQuery {
     private var rest: [HTTPRequest.Parameter]
 
@@ -33,7 +33,7 @@ struct BackupQuery {
         return value
     }
 
-    /// The cluster is never the default, so that an unset variable of a script cannot select it.
+    /// The cluster is never the default, so that an unset script variable cannot select it.
     mutating func scope() throws(AdminFailure) -> BackupStatement.Scope {
         switch (try flag(.cluster), optional(.keyspace), optional(.table)) {
         case (true, nil, nil): return .cluster

@@ -4,7 +4,7 @@ import DataModel
 import Environment
 import Primitives
 
-/// A change that a node has observed, which the dashboard marks on its time axis.
+/// A change observed by a node, which the dashboard marks on its time axis.
 struct HistoryEvent: Sendable, Hashable {
     /// The raw value is stored, and the name is shown in JSON.
     enum Kind: UInt8, Sendable {
@@ -13,7 +13,7 @@ struct HistoryEvent: Sendable, Hashable {
 
     var seconds: UInt64
     let kind: Kind
-    /// The host ID of the node that it is about; empty for a schema change.
+    /// The host ID of the affected node; empty for a schema change.
     let subject: String
     let text: String
 
@@ -32,7 +32,7 @@ struct HistoryEvent: Sendable, Hashable {
         }
     }
 
-    /// Skips the kinds of later releases.
+    /// Skips event kinds from later releases.
     static func readList(from reader: inout ByteReader) throws(DecodingError) -> [HistoryEvent] {
         var events: [HistoryEvent] = []
         for _ in 0..<(try reader.readUInt16()) {
@@ -62,7 +62,7 @@ struct HistoryEvent: Sendable, Hashable {
         return "\(target) \(change.change == .updated ? "altered" : change.change.rawValue.lowercased())"
     }
 
-    /// What has happened to a member's place in the ring; nil if nothing has.
+    /// Describes the change to a member's ring state or tokens; nil if there is none.
     static func ringChange(from old: Member?, to member: Member) -> String? {
         guard old?.state != member.state || (member.state == .normal && old?.tokens != member.tokens) else {
             return nil

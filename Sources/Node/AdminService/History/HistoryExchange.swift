@@ -13,7 +13,7 @@ struct HistoryExchange: Sendable {
     let members: [Member]
     let failures: HistoryFailures
     let log: Logger
-    /// The clock that the times of queries and answers refer to; nil for that of the node that recorded them.
+    /// The clock that the times in queries and responses refer to; nil for the recording node's clock.
     var clock: (any TimeSource)?
 
     private static let mirrorCount: Int = 2
@@ -53,7 +53,7 @@ struct HistoryExchange: Sendable {
         }
     }
 
-    /// The most complete excerpt that a mirror has; nil if none has any.
+    /// Returns the most complete excerpt that any mirror has, or nil if none has one.
     func fetchMirrored(_ query: HistoryQuery) async -> HistoryExcerpt? {
         var found: [HistoryExcerpt] = []
         for mirror in mirrors(of: query.node) where liveness.isAlive(mirror) {

@@ -3,7 +3,7 @@ import Logging
 import Query
 import Synchronization
 
-/// Logs why a repeated step of the metric history fails: once, and again only after it has succeeded in between.
+/// Logs the failures of recurring metric history steps. A step is logged again only after it has succeeded in between.
 final class HistoryFailures: Sendable {
     enum Step: Hashable {
         case sample, compactionBacklog

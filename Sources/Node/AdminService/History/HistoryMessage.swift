@@ -45,11 +45,11 @@ struct HistoryQuery: Sendable {
     let sinceSeconds: UInt64
 }
 
-/// The answer to a `HistoryQuery`.
+/// The response to a `HistoryQuery`.
 struct HistoryExcerpt: Sendable {
-    /// By the clock that stamped the samples.
+    /// The current time on the clock that stamped the samples.
     let nowSeconds: UInt64
-    /// Of the node that answers.
+    /// The uptime of the responding node.
     let uptimeSeconds: UInt64
     /// The newest sample of the finest tier, however old.
     let latest: MetricSample?
@@ -71,7 +71,7 @@ struct HistoryExcerpt: Sendable {
         latest.map { nowSeconds - min(nowSeconds, $0.seconds &+ MetricHistory.sampleSeconds) }
     }
 
-    /// The same on another clock. Each sample moves to the nearest interval, and the age stays.
+    /// Translates the excerpt to another clock. Each sample moves to the nearest interval, and the age is preserved.
     func shifted(bySeconds offset: Int64, stepSeconds: UInt64) -> HistoryExcerpt {
         func moved(_ seconds: UInt64, step: UInt64) -> UInt64 {
             (UInt64(clamping: Int64(clamping: seconds) &+ offset) + step / 2) / step * step

@@ -77,7 +77,7 @@ struct HistoryRecorder: Sendable {
         await save()
     }
 
-    /// Intervals end at multiples of their length, so that the samples of all nodes line up. False when cancelled.
+    /// Intervals end at multiples of their length, so that all nodes' samples line up. Returns false if cancelled.
     private func waitForEndOfInterval() async -> Bool {
         let step: Int64 = Int64(MetricHistory.sampleSeconds) * 1_000_000
         let remaining: Int64 = step - parts.host.time.wallMicroseconds % step

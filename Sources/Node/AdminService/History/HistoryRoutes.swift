@@ -82,7 +82,7 @@ struct HistoryRoutes: Sendable {
     private static func json(_ answer: Answer, _ member: Member, _ endpoint: EndpointState?) -> JSONValue {
         let latest: JSONValue? = answer.excerpt?.latest.map { json($0) }
         let samples: [JSONValue] = (answer.excerpt?.samples ?? []).map { json($0) }
-        // Gossip is more recent than the sample, but says nothing until the node has opened its port once.
+        // Gossip is more recent than the sample, but has no value until the node first opens its port.
         let refusesClients: Bool =
             endpoint?[.nativeReady].map { $0 == "false" } ?? (answer.excerpt?.latest?[.refusesClients] == 1)
         return .record([

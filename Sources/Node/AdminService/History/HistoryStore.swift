@@ -4,7 +4,7 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Holds this node's metric history, and the mirrored histories of its neighbours, in memory.
+/// Holds this node's metric history, and the mirrored histories of its neighbors, in memory.
 final class HistoryStore: Sendable {
     private struct State {
         var own: MetricHistory = MetricHistory()
@@ -25,7 +25,7 @@ final class HistoryStore: Sendable {
 
     var own: MetricHistory { state.withLock { $0.own } }
 
-    /// Continues a saved history, keeping the events since the start. Called before the first sample.
+    /// Restores a saved history, keeping the events recorded since startup. Called before the first sample.
     func restore(_ saved: MetricHistory) {
         state.withLock { state in
             let recent: [HistoryEvent] = state.own.events
@@ -47,7 +47,7 @@ final class HistoryStore: Sendable {
         note(.schema, subject: "", text: HistoryEvent.text(of: change))
     }
 
-    /// A starting node sees all others come up, which is no event.
+    /// A starting node sees all its peers come up, which is not recorded as an event.
     func noteLiveness(of member: Member, isAlive: Bool) {
         let isNews: Bool = state.withLock {
             isAlive ? $0.down.remove(member.id) != nil : $0.down.insert(member.id).inserted

@@ -2,8 +2,8 @@ import Primitives
 
 /// A day of one node's samples and events, in bounded space. A pure value.
 ///
-/// Every sample is added to each tier. An interval in which the node did not run has no sample, which tells an outage
-/// from idleness. Tiers are bounded by count and not by age, so a clock that jumps deletes nothing.
+/// Every sample is added to each tier. An interval in which the node did not run has no sample, which distinguishes an
+/// outage from idleness. Tiers are bounded by count and not by age, so a clock jump deletes nothing.
 struct MetricHistory: Sendable, Equatable {
     struct Tier: Sendable {
         let stepSeconds: UInt64
@@ -19,14 +19,14 @@ struct MetricHistory: Sendable, Equatable {
         Tier(stepSeconds: sampleSeconds, spanSeconds: 900), Tier(stepSeconds: 30, spanSeconds: 7_200),
         Tier(stepSeconds: 300, spanSeconds: spanSeconds),
     ]
-    /// For each kind, so that a schema migration does not displace node failures.
+    /// The limit applies per kind, so that a schema migration does not displace node failures.
     static let eventLimit: Int = 100
     private static let version: UInt8 = 1
 
     /// By tier, in the order of recording.
     private var series: [[MetricSample]] = MetricHistory.tiers.map { _ in [] }
     private(set) var events: [HistoryEvent] = []
-    /// The newest sample, without what an earlier pass of the clock recorded in its interval.
+    /// The newest sample, not merged with one recorded for the same interval before the clock was set back.
     private(set) var latest: MetricSample?
 
     init() {}
@@ -75,10 +75,10 @@ struct MetricHistory: Sendable, Equatable {
         events.append(event)
     }
 
-    /// The samples of the tier with this step, from the one that contains `since`; none if there is no such tier.
+    /// Returns the samples of the tier with this step, from the one that contains `since`; none for an unknown step.
     func samples(stepSeconds: UInt64, since: UInt64) -> [MetricSample] {
         guard let index: Int = Self.tiers.firstIndex(where: { $0.stepSeconds == stepSeconds }) else { return [] }
-        // After the clock was set back, earlier samples lie in the future. They reappear if it is corrected.
+        // After the clock is set back, earlier samples are in the future. They reappear if it is corrected.
         let end: UInt64 = series[index].last?.seconds ?? 0
         return series[index].filter { $0.seconds >= since - since % stepSeconds && $0.seconds <= end }
             .sorted { $0.seconds < $1.seconds }

@@ -31,7 +31,7 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
         }
     }
 
-    /// The value of two intervals together. Counts add up; a gauge keeps its worst value, so that spikes stay visible.
+    /// Combines the values of two intervals. Counts add up; a gauge keeps its worst value, so that spikes stay visible.
     func combine(_ first: UInt64, _ second: UInt64) -> UInt64 {
         switch self {
         case .duration, .reads, .writes, .scans, .serialReads, .conditionalWrites, .timeouts, .unavailables, .failures,
@@ -46,7 +46,7 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
 
 /// What one node measured in one interval.
 struct MetricSample: Sendable, Equatable {
-    /// The start of the interval, since 1970.
+    /// The start of the interval, since the Unix epoch.
     var seconds: UInt64
     /// By metric; nil where nothing was measured.
     private(set) var values: [UInt64?] = Array(repeating: nil, count: HistoryMetric.allCases.count)
@@ -55,7 +55,7 @@ struct MetricSample: Sendable, Equatable {
         self.seconds = seconds
     }
 
-    /// Skips the metrics of later releases.
+    /// Skips metrics from later releases.
     init(from reader: inout ByteReader) throws(DecodingError) {
         seconds = try reader.readUnsignedVint()
         for index in 0..<Int(try reader.readUInt8()) {

@@ -24,7 +24,7 @@ struct MetricSampler: Sendable {
     private var coverageDueNanoseconds: UInt64 = 0
 
     private static let coverageIntervalNanoseconds: UInt64 = 30_000_000_000
-    /// Coverage visits every range of every table. With a large schema, it waits this many times as long as that took.
+    /// Coverage visits every range of every table. With a large schema, its interval is this multiple of its cost.
     private static let coverageRestFactor: UInt64 = 2_000
     private static let counted: [(RequestKind, HistoryMetric)] = [
         (.read, .reads), (.write, .writes), (.range, .scans), (.conditionalRead, .serialReads),
@@ -43,12 +43,12 @@ struct MetricSampler: Sendable {
         cpuNanoseconds = cpu?() ?? 0
     }
 
-    /// Ends the interval and begins the next. Nil if the request counters cannot be read.
+    /// Finishes the interval and starts the next. Returns nil if the request counters cannot be read.
     mutating func sample(_ parts: Node.Parts, _ failures: HistoryFailures) async -> MetricSample? {
         let time: any TimeSource = parts.host.time
         let current: RequestStatistics? = await failures.attempt(.sample, parts.log) { try await statistics.requests() }
         guard let current else { return nil }
-        // The middle of the interval decides its place, so the timer may be early or late.
+        // The middle of the interval determines its timestamp, so the timer may fire early or late.
         var sample: MetricSample = MetricSample(
             seconds: UInt64(clamping: time.wallSeconds - Int64(MetricHistory.sampleSeconds / 2)))
         sample[.duration] = (time.monotonicNanoseconds &- startNanoseconds) / 1_000_000

@@ -2,7 +2,7 @@ import Administration
 import Backup
 
 extension MetricsRoutes {
-    /// - Parameter now: microseconds since 1970.
+    /// - Parameter now: microseconds since the Unix epoch.
     func writeBackups(_ writer: inout MetricsWriter, _ service: BackupService, now: Int64) async throws(AdminFailure) {
         let (totals, schedules): (BackupTotals, [BackupSchedule]) = try await carryOut {
             (try service.totals(), try service.schedules())

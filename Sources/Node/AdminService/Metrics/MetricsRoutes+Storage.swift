@@ -2,7 +2,7 @@ import Environment
 import NodeCore
 import Storage
 
-/// How storage is, for Prometheus.
+/// Storage health metrics.
 extension MetricsRoutes {
     func writeStorage(_ writer: inout MetricsWriter, _ parts: any MetricsParts) async {
         let health: StorageHealth = parts.engine.health
@@ -28,7 +28,7 @@ extension MetricsRoutes {
         }
         writer.family("martlet_storage_mended_files_total", .counter, "Corrupt SSTables that were repaired.")
         writer.sample(.none, health.mendedCount)
-        // An engine that is being closed has no sample.
+        // Omit the sample while the engine is closing.
         if let patrol = try? await parts.engine.patrol() {
             writer.family(
                 "martlet_storage_verify_bytes", .gauge,
@@ -42,7 +42,7 @@ extension MetricsRoutes {
             ("data", storage.dataDirectory), ("commitlog", storage.commitLogDirectory),
         ]
         for folder in folders {
-            // A disk that does not even say how full it is has no sample.
+            // Omit the sample if the disk cannot report its free space.
             guard let free = try? await parts.host.disk.freeByteCount(folder.path) else { continue }
             writer.sample(MetricsWriter.Labels(["folder": folder.name]), free)
         }

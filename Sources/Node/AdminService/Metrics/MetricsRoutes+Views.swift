@@ -2,7 +2,7 @@ import DataModel
 import Views
 
 extension MetricsRoutes {
-    /// - Parameter now: microseconds since 1970.
+    /// - Parameter now: microseconds since the Unix epoch.
     func writeViews(_ writer: inout MetricsWriter, _ statuses: [ViewStatus], now: Int64) {
         let views: [(MetricsWriter.Labels, ViewStatus)] = statuses.map {
             (MetricsWriter.Labels(["keyspace": $0.view.keyspace, "view": $0.view.name]), $0)

@@ -11,7 +11,7 @@ import Storage
 import Synchronization
 import Views
 
-/// All numbers of the node for Prometheus.
+/// Serves the node's metrics in the Prometheus format.
 final class MetricsRoutes: Sendable {
     private let source: PartsSource<any MetricsParts>
     private let time: any TimeSource
@@ -20,7 +20,7 @@ final class MetricsRoutes: Sendable {
     private let stalls: LoopStalls
     private let certificates: NodeCertificates
     private let statistics: NodeStatistics
-    /// Of the last metadata that `/metrics` was asked for.
+    /// The labels cached for the metadata version of the last scrape.
     private let labels = Mutex<MetricsLabels?>(nil)
 
     init(

@@ -6,10 +6,10 @@ import Primitives
 import Query
 import Storage
 
-/// What `/metrics` shows of storage, gathered with one visit to each shard.
+/// The storage figures for `/metrics`, gathered with one visit to each shard.
 struct MetricsNumbers: Sendable {
     let statistics: [TableStatistics]
-    // Apart from each other, so that who writes one of them does not touch the others.
+    // Separate arrays, so that writing one metric family does not touch the memory of the others.
     let readNanoseconds: [LogHistogram]
     let rangeNanoseconds: [LogHistogram]
     let writeNanoseconds: [LogHistogram]
@@ -30,8 +30,8 @@ struct MetricsNumbers: Sendable {
     }
 }
 
-/// The tables of one epoch of the schema with what stands behind the names of their numbers. Kept from one request to the
-/// next: to sort and to quote the names of a thousand tables takes longer than everything else.
+/// The metric labels of the tables in one schema epoch. Cached between scrapes, because sorting and quoting the names
+/// of a thousand tables takes longer than everything else.
 struct MetricsLabels: Sendable {
     let epoch: UInt64
     let ids: [UUID]
@@ -45,7 +45,7 @@ struct MetricsLabels: Sendable {
     }
 }
 
-/// The tables' part of `/metrics`.
+/// Writes the per-table metrics of `/metrics`.
 enum MetricsTables {
     private typealias Value = @Sendable (TableStatistics) -> Int
 
@@ -84,7 +84,7 @@ enum MetricsTables {
         ("martlet_table_write_latency_seconds", "Local write latency.", { $0.writeNanoseconds }),
     ]
 
-    /// Writes them with a pause after each name, in which the requests of clients get their turn.
+    /// Writes the metrics, calling `pause` after each family so that client requests can run.
     static func write(
         _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: MetricsNumbers, pause: () async -> Void
     ) async {
@@ -101,7 +101,7 @@ enum MetricsTables {
         for (id, labels) in zip(tables.ids, tables.labels) { writer.sample(labels, numbers.pending[id] ?? 0) }
         for (name, help, histograms) in times {
             writer.family(name, .histogram, help)
-            // What has never happened has no distribution.
+            // Empty histograms are omitted.
             writer.histograms(tables.labels, histograms(numbers), bounds: .coarseTimes, isTime: true)
             await pause()
         }
@@ -109,7 +109,7 @@ enum MetricsTables {
         writer.histograms(tables.labels, numbers.filesPerRead, bounds: .counts, isTime: false)
     }
 
-    /// By family, and in it by table. Each table is looked at once: its statistics are large.
+    /// Returns the values ordered by family, then table. Each table is visited once, since its statistics are large.
     private static func values(_ families: [Value], _ statistics: [TableStatistics]) -> [Int] {
         var values = [Int](repeating: 0, count: families.count * statistics.count)
         for (place, table) in statistics.enumerated() {

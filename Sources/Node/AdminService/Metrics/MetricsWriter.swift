@@ -1,14 +1,14 @@
 import NodeCore
 package import Primitives
 
-/// Writes numbers in the text form that Prometheus reads (version 0.0.4), straight into bytes.
+/// Writes metrics in the Prometheus text format (version 0.0.4), directly as bytes.
 ///
 ///     # HELP martlet_table_reads_total Reads of single partitions.
 ///     # TYPE martlet_table_reads_total counter
 ///     martlet_table_reads_total{keyspace="k",table="t"} 5
 ///
-/// A thousand tables are some forty thousand lines each time: a line is neither a string nor an array of its own, and what
-/// is being written stays in the processor's cache until a part of it is full.
+/// A thousand tables produce about forty thousand lines per scrape. So no line allocates a string or array, and the
+/// output is built in chunks that fit in the CPU cache.
 package struct MetricsWriter: ~Copyable {
     package enum Kind {
         case counter, gauge, histogram
@@ -22,11 +22,11 @@ package struct MetricsWriter: ~Copyable {
         }
     }
 
-    /// Labels that are written often: `keyspace="k",table="t"`.
+    /// Pre-encoded labels, such as `keyspace="k",table="t"`.
     package struct Labels: Sendable {
-        /// As they stand behind a name, with a blank at the end.
+        /// The bytes that follow a metric name, including the trailing space.
         fileprivate let plain: [UInt8]
-        /// As they stand behind the name of a bucket, up to its bound.
+        /// The bytes that follow a bucket name, up to the value of `le`.
         fileprivate let bucket: [UInt8]
 
         package init(_ pairs: KeyValuePairs<StaticString, String>) {
@@ -47,10 +47,10 @@ package struct MetricsWriter: ~Copyable {
 
     private static let partByteCount = 32 << 10
 
-    /// The parts that are full.
+    /// The completed chunks.
     private var full: [UInt8] = []
     private var part = ByteWriter(capacity: 1_024)
-    /// The name of the family that is being written, and that of its buckets.
+    /// The name of the current family, and the name of its buckets.
     private var name: [UInt8] = []
     private var bucketName: [UInt8] = []
 
@@ -58,13 +58,13 @@ package struct MetricsWriter: ~Copyable {
         full.reserveCapacity(capacity)
     }
 
-    /// All that was written.
+    /// Returns the complete output.
     package consuming func finish() -> [UInt8] {
         endPart()
         return full
     }
 
-    /// Begins the numbers of one name.
+    /// Starts a metric family.
     package mutating func family(_ name: StaticString, _ kind: Kind, _ help: StaticString) {
         self.name = name.withUTF8Buffer { Array($0) }
         bucketName = self.name + Array("_bucket".utf8)
@@ -79,7 +79,7 @@ package struct MetricsWriter: ~Copyable {
         append("\n")
     }
 
-    /// One number of the family.
+    /// Writes one sample of the current family.
     package mutating func sample(_ labels: Labels = .none, _ value: Int) {
         part.write(name)
         part.write(labels.plain)
@@ -94,7 +94,7 @@ package struct MetricsWriter: ~Copyable {
         endLine()
     }
 
-    /// One number for each of some labels.
+    /// Writes one sample for each label set.
     package mutating func samples(_ labels: [Labels], _ values: ArraySlice<Int>) {
         let name: [UInt8] = name
         let (labels, values) = (labels.span, values.span)
@@ -113,21 +113,21 @@ package struct MetricsWriter: ~Copyable {
         endLine()
     }
 
-    /// How values are distributed; a value counts in every bucket whose bound it does not exceed.
+    /// Writes a cumulative histogram: a value counts in every bucket whose bound it does not exceed.
     ///
     /// - Parameters:
-    ///   - bounds: of the buckets, ascending.
-    ///   - isTime: whether the values are nanoseconds, to be shown as seconds.
+    ///   - bounds: the upper bounds of the buckets, ascending.
+    ///   - isTime: whether the values are nanoseconds, to be written as seconds.
     package mutating func histogram(
         _ labels: Labels, _ histogram: LogHistogram, bounds: MetricsBounds, isTime: Bool
     ) {
         histograms([labels], [histogram], bounds: bounds, isTime: isTime, evenEmpty: true)
     }
 
-    /// One distribution for each of some labels. The elements of the arrays are only looked at where they are: to take one
-    /// out counts references each time.
+    /// Writes one histogram for each label set. Elements are accessed in place, because copying one out costs reference
+    /// counting.
     ///
-    /// - Parameter evenEmpty: whether one without values is written too.
+    /// - Parameter evenEmpty: whether to write empty histograms too.
     package mutating func histograms(
         _ labels: [Labels], _ histograms: [LogHistogram], bounds: MetricsBounds, isTime: Bool, evenEmpty: Bool = false
     ) {
@@ -218,12 +218,12 @@ package struct MetricsWriter: ~Copyable {
     }
 }
 
-/// The bounds of the buckets of a histogram, and how they are written.
+/// The bucket bounds of a histogram, and their encoded text.
 package struct MetricsBounds: Sendable {
     let values: [UInt64]
-    /// Behind the last bucket of a `LogHistogram` that each bound takes in.
+    /// For each bound, the index after the last `LogHistogram` bucket that it includes.
     let buckets: [Int]
-    /// How they are written, with what stands behind them.
+    /// The encoded bounds, each followed by the closing quote and brace.
     let texts: [[UInt8]]
 
     static let infinite: [UInt8] = Array("+Inf\"} ".utf8)
@@ -234,9 +234,9 @@ package struct MetricsBounds: Sendable {
         self.texts = values.map { Array((text($0) + "\"} ").utf8) }
     }
 
-    /// Bounds at powers of two less one, where `LogHistogram` has the bounds of its own buckets.
+    /// Returns bounds at powers of two minus one, which coincide with bucket bounds of `LogHistogram`.
     ///
-    /// - Parameter exponents: of two, in nanoseconds.
+    /// - Parameter exponents: the powers of two, in nanoseconds.
     private static func times(_ exponents: some Sequence<Int>) -> MetricsBounds {
         MetricsBounds(exponents.map { (UInt64(1) << UInt64($0)) - 1 }) { nanoseconds in
             let digits = String(nanoseconds % 1_000_000_000)
@@ -244,9 +244,9 @@ package struct MetricsBounds: Sendable {
         }
     }
 
-    /// From 1 microsecond to 34 seconds, each twice the one before.
+    /// From 1 microsecond to 34 seconds, in steps of a factor of two.
     package static let fineTimes: MetricsBounds = .times(10...35)
-    /// From 65 microseconds to 4 seconds, each four times the one before.
+    /// From 65 microseconds to 4 seconds, in steps of a factor of four.
     package static let coarseTimes: MetricsBounds = .times(stride(from: 16, through: 32, by: 2))
     package static let counts = MetricsBounds([0, 1, 2, 4, 8]) { String($0) }
 }

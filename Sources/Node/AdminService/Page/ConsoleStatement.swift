@@ -26,7 +26,7 @@ struct ConsoleStatement: Sendable {
         }
     }
 
-    /// What the statement would drop or truncate, as a sentence; nil if nothing.
+    /// A warning about what the statement would drop or truncate; nil if it is not destructive.
     var destruction: String? {
         // Running the statement reports its syntax error.
         guard let parsed: ParsedStatement = try? CQLParser.parse(text) else { return nil }
@@ -53,7 +53,7 @@ struct ConsoleStatement: Sendable {
     }
 
     private static func firstWord(of text: Substring) -> Substring {
-        // The splitter skips the blanks and comments before a statement.
+        // The splitter skips the whitespace and comments before a statement.
         var splitter: StatementSplitter = StatementSplitter()
         splitter.append(String(text))
         let start: Int = (splitter.next() ?? splitter.takeRemainder())?.range.lowerBound ?? 0

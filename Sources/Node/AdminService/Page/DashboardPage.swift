@@ -1,8 +1,8 @@
 import CWebAssets
 
-/// The page that a node shows to people at its admin port: the state and the history of its cluster.
+/// The web dashboard on the admin port, which shows the state and history of the cluster.
 ///
-/// It needs nothing from elsewhere, and polls the node only while it is visible.
+/// It loads no external resources, and polls the node only while it is visible.
 enum DashboardPage {
     /// The page with its style sheet and scripts inlined, as the Content-Security-Policy requires.
     static let text: String = String(cString: martlet_dashboard_html())

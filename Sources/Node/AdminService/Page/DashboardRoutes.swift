@@ -11,7 +11,7 @@ import Query
 import Storage
 import Views
 
-/// The page for people at `/`, and what it asks for while somebody looks at it.
+/// Serves the dashboard at `/`, and the data that it polls.
 struct DashboardRoutes: Sendable {
     private let source: PartsSource<any DashboardParts>
     private let time: any TimeSource
@@ -24,7 +24,7 @@ struct DashboardRoutes: Sendable {
     private let membership: MembershipRoutes
     private let repairs: RepairRoutes
     private let draining: DrainState
-    /// Tables that the page shows, and rows of an answer to a statement.
+    /// The maximum number of tables listed, and of result rows shown.
     private static let shownTables = 20
     private static let shownRows = 100
     private static let statementTimeout: Duration = .seconds(30)
@@ -61,9 +61,9 @@ struct DashboardRoutes: Sendable {
         ]
     }
 
-    // MARK: What is going on
+    // MARK: Overview
 
-    /// Counters since the start, from which whoever asks again finds rates, and what the node does now.
+    /// Returns the node's current activity, and cumulative counters from which the page computes rates.
     private func overview() async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let ring: RingReport = try await cluster.ring(keyspace: nil, includesTokens: false)
@@ -102,7 +102,7 @@ struct DashboardRoutes: Sendable {
         ])
     }
 
-    /// With pairs of microseconds and how many requests took as long, no more than an eighth less.
+    /// Latencies are pairs of an upper bound in microseconds and a count. A bucket spans at most 1/8 of its bound.
     private static func json(_ counts: RequestCounts) -> JSONValue {
         let latencies: [JSONValue] = counts.nanoseconds.filledBuckets.map { bucket, count in
             .array([.decimal(Double(LogHistogram.upperBound(of: bucket)) / 1_000), .big(count)])
@@ -134,7 +134,7 @@ struct DashboardRoutes: Sendable {
 
     // MARK: Tables
 
-    /// The tables with most of something: `size`, `reads`, `writes` or `tombstones`.
+    /// Returns the top tables by `size`, `reads`, `writes` or `tombstones`.
     private func largestTables(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let order: String = request.parameter("by") ?? "size"
@@ -157,7 +157,7 @@ struct DashboardRoutes: Sendable {
             )
             return first == second ? left < right : first > second
         }
-        // Of a new cluster most have nothing yet.
+        // Hide unused tables: in a new cluster most are empty.
         let inUse: [Int] = sorted.filter { index in
             let statistics: TableStatistics = figures.statistics[index]
             return statistics.diskByteCount + statistics.memtableByteCount > 0 || statistics.readCount > 0
@@ -179,7 +179,7 @@ struct DashboardRoutes: Sendable {
 
     // MARK: Statements
 
-    /// Carries out a statement as any client could: with a login where one is asked for, and its rights.
+    /// Executes a statement like any other client, with a login if one is required and with its permissions.
     private func query(_ request: HTTPRequest, _ caller: AdminCaller) async throws(AdminFailure) -> JSONValue {
         let parts: any DashboardParts = try source.current().parts
         let record: JSONRecord
@@ -263,12 +263,12 @@ struct DashboardRoutes: Sendable {
         return result
     }
 
-    /// A value as people read it: texts as they are, everything else as a constant of CQL.
+    /// Formats a value for display: text unquoted, everything else as a CQL literal.
     private static func text(_ value: [UInt8], _ type: CQLType) -> String {
         switch type {
         case .text, .ascii: String(decoding: value, as: UTF8.self)
         case .blob, .custom: type.cqlLiteral(of: value.span.bytes)
-        // An empty value has no constant, and is not null.
+        // An empty value has no literal, and is not null.
         default: value.isEmpty ? "" : type.cqlLiteral(of: value.span.bytes)
         }
     }

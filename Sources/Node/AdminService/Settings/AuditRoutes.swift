@@ -3,7 +3,7 @@ import DataModel
 import Environment
 import NodeCore
 
-/// The audit log, as operators turn it on and off; what they say holds until the node is restarted.
+/// Enables and disables audit logging. Changes last until the node restarts.
 struct AuditRoutes: AdminAuditing {
     private let source: PartsSource<any AuditParts>
     private let settings: LiveSettings
@@ -32,7 +32,7 @@ struct AuditRoutes: AdminAuditing {
         ]
     }
 
-    /// Begins with what the node was started with: what is not given is as it is there.
+    /// Applies a change to the startup configuration, so options that are not given revert to their startup values.
     private func changeAudit(
         _ change: (inout NodeConfiguration) throws(ConfigurationError) -> Void
     ) async throws(AdminFailure) -> JSONValue {

@@ -8,9 +8,9 @@ import Storage
 import Synchronization
 import Views
 
-/// The settings of a node that runs: those of its start, and what operators have changed since.
+/// The settings of a running node: the startup configuration plus the operators' changes.
 ///
-/// Changes last until the node stops; the file is what it was.
+/// Changes last until the node stops. The configuration file is not modified.
 final class LiveSettings: Sendable {
     private let configuration: Mutex<NodeConfiguration>
     /// Held on loop 0 from reading `now` until `take`, so that concurrent changes do not undo each other.
@@ -28,7 +28,7 @@ final class LiveSettings: Sendable {
         self.configuration.withLock { $0 = configuration }
     }
 
-    /// How a setting takes effect: what is done once its new value is known to be one.
+    /// Applies a setting's new value, after it has been validated.
     typealias Effect = @Sendable (NodeConfiguration, Node.Parts) async throws -> Void
 
     /// The settings that can be changed while the node runs.

@@ -4,7 +4,7 @@ import DataModel
 import NodeCore
 import Query
 
-/// The names of ranges of addresses, for roles that may log in from some networks alone. They are the cluster's.
+/// Manages the cluster-wide CIDR groups, which restrict the addresses from which roles may log in.
 struct NetworkRoutes: Sendable {
     private let source: PartsSource<any NetworkParts>
 
@@ -50,7 +50,7 @@ struct NetworkRoutes: Sendable {
         guard let name = request.parameter("name"), (1...Role.maximumNameByteCount).contains(name.utf8.count) else {
             throw .invalid("The parameter name is required, with at most \(Role.maximumNameByteCount) bytes.")
         }
-        // It could not be told from the range that it looks like.
+        // Such a name would be indistinguishable from the range itself.
         if AddressRange(name) != nil { throw .invalid("\(name) is a CIDR range, not a group name.") }
         return name
     }

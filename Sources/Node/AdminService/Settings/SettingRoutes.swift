@@ -9,7 +9,7 @@ import Primitives
 import Query
 import Storage
 
-/// Settings that are looked at and changed while the node runs.
+/// Reads and changes settings at run time.
 struct SettingRoutes: Sendable {
     private let source: PartsSource<Node.Parts>
     private let settings: LiveSettings
@@ -98,7 +98,7 @@ struct SettingRoutes: Sendable {
         return json(setting)
     }
 
-    /// Changes several guardrails at once, since a warning threshold must suit its failure threshold.
+    /// Changes several guardrails together, since a warn threshold must be consistent with its fail threshold.
     private func changeGuardrails(_ changes: [HTTPRequest.Parameter]) async throws(AdminFailure) -> JSONValue {
         if changes.isEmpty { throw .invalid("Give each guardrail setting to change as a parameter, with its value.") }
         for change in changes where !Settings.guardrails.contains(where: { $0.name == change.name }) {

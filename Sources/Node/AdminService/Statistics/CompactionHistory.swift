@@ -7,7 +7,7 @@ import Primitives
 import Query
 import Storage
 
-/// The compactions that have ended, in the table `system.compaction_history`, for a week.
+/// Records finished compactions in `system.compaction_history`, where they are kept for a week.
 enum CompactionHistory {
     private static let insertion =
         "INSERT INTO system.compaction_history (id, bytes_in, bytes_out, columnfamily_name, compacted_at, keyspace_name, "
@@ -16,15 +16,15 @@ enum CompactionHistory {
         "SELECT id, keyspace_name, columnfamily_name, compacted_at, bytes_in, bytes_out, rows_merged, "
         + "compaction_properties FROM system.compaction_history"
 
-    /// Writes down every compaction from now on.
+    /// Starts recording every compaction.
     static func record(of parts: Node.Parts) async throws {
         let group: ShardGroup = parts.group
         let host: Host = parts.host
         try await parts.engine.watchCompactions { record in
-            // Of this table it would never end: each row leads to the next compaction.
+            // Skip the history table itself: each row would eventually cause another compaction.
             if record.keyspace == "system", record.table == "compaction_history" { return }
             host.background.run("write down a compaction", on: host.loops[0]) {
-                // It is for people to read; a node that cannot write has other worries.
+                // The history is only informational, so a failed write is ignored.
                 try? await group.run(on: 0) { executor in try await write(record, executor) }
             }
         }

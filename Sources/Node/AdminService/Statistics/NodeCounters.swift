@@ -7,12 +7,12 @@ import NodeCore
 import Query
 
 extension Node.Parts {
-    /// What went to and came from other nodes; a node that is its own replica sends messages to itself too.
+    /// Returns the internode traffic, excluding the messages that the node sends to itself as a replica.
     func trafficWithOthers() async -> [PeerTraffic] {
         await messages.service.traffic().filter { $0.node != NodeID(local.hostID) }
     }
 
-    /// Reads whose replicas differed, and those after which replicas had to be brought something.
+    /// Returns the number of reads that found a mismatch, and the number that then had to write to a replica.
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int) {
         try await carryOut {
             var sum: (attempted: Int, repaired: Int) = (0, 0)

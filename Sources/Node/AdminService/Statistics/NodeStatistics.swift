@@ -9,7 +9,7 @@ import Primitives
 import Query
 import Storage
 
-/// What the node as a whole does, and what clients ask of it.
+/// Node-wide statistics of requests, stages, compactions and clients.
 struct NodeStatistics: Sendable {
     let source: PartsSource<any StatisticsParts>
     private let settings: LiveSettings
@@ -41,7 +41,7 @@ struct NodeStatistics: Sendable {
 
     // MARK: Requests
 
-    /// What clients have asked, over all shards.
+    /// Returns the request statistics summed over all shards.
     func requests(byTable: Bool = false) async throws(AdminFailure) -> RequestStatistics {
         let group: ShardGroup = try source.current().parts.group
         return try await carryOut {
@@ -74,16 +74,16 @@ struct NodeStatistics: Sendable {
 
     // MARK: Stages
 
-    /// One of the stages that requests and background work go through, under the name that Cassandra has for it.
+    /// A stage of request or background processing, under the name of its Cassandra thread pool.
     struct Stage: Sendable {
         var name: String
         var active = 0
         var pending = 0
         var completed = 0
-        /// Those that could not begin because there was too much, now and ever.
+        /// The tasks blocked by overload: currently, and since startup.
         var blocked = 0
         var blockedEver = 0
-        /// How many can be active at once; 0 where nothing limits that.
+        /// The maximum number of active tasks; 0 if unlimited.
         var limit = 0
     }
 

@@ -7,7 +7,7 @@ import Environment
 import NodeCore
 import Query
 
-/// How much of each table is known to be the same on all replicas.
+/// Computes how much of each table has been verified as consistent across replicas.
 struct RepairCoverage: Sendable {
     private let source: PartsSource<any CoverageParts>
 
@@ -15,14 +15,14 @@ struct RepairCoverage: Sendable {
         self.source = PartsSource(lifecycle) { $0 }
     }
 
-    /// A table by its names.
+    /// A qualified table name.
     struct TableName: Hashable {
         let keyspace: String
         let table: String
     }
 
-    /// The part of what this node has of each table that was verified within the window, from 0 to 1. Tables of which
-    /// there is one copy are absent.
+    /// Returns the fraction of this node's ranges of each table that was verified within the repair window. Tables with
+    /// a single replica are omitted.
     func repairedShares() throws(AdminFailure) -> [TableName: Double] {
         let parts: any CoverageParts = try source.current().parts
         guard let continuous = parts.repair.current?.continuous else { return [:] }
@@ -38,7 +38,7 @@ struct RepairCoverage: Sendable {
         return sums.mapValues { $0.whole > 0 ? min(1, $0.verified / $0.whole) : 1 }
     }
 
-    /// Of all tables together; nil where no table has several copies.
+    /// The mean over all tables; nil if no table has more than one replica.
     func repairedPercent() -> Double? {
         guard let shares = try? repairedShares(), !shares.isEmpty else { return nil }
         return ReportedNumber.percent(shares.values.reduce(0, +) / Double(shares.count))

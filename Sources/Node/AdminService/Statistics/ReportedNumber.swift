@@ -4,12 +4,12 @@ import Primitives
 
 /// Rounds statistics for reports.
 enum ReportedNumber {
-    /// The mean in milliseconds; null when nothing was measured.
+    /// Returns the mean in milliseconds, or null for an empty histogram.
     static func milliseconds(_ histogram: LogHistogram) -> JSONValue {
         histogram.isEmpty ? .null : .decimal((histogram.mean / 1_000).rounded() / 1_000)
     }
 
-    /// How values are distributed; null when there are none.
+    /// Returns the percentiles, or null for an empty histogram.
     static func percentiles(_ histogram: LogHistogram, divisor: Double = 1) -> JSONValue {
         if histogram.isEmpty { return .null }
         func value(_ number: Double) -> JSONValue { .decimal((number / divisor * 1_000).rounded() / 1_000) }
@@ -22,11 +22,11 @@ enum ReportedNumber {
         ])
     }
 
-    /// With five decimal places; 0 of nothing.
+    /// Rounds to five decimal places. Returns 0 if `whole` is 0.
     static func ratio(_ part: Int, of whole: Int) -> Double {
         whole == 0 ? 0 : (Double(part) / Double(whole) * 100_000).rounded() / 100_000
     }
 
-    /// With two decimal places.
+    /// Rounds to two decimal places.
     static func percent(_ share: Double) -> Double { (share * 10_000).rounded() / 100 }
 }

@@ -9,12 +9,12 @@ import Query
 import Storage
 import Synchronization
 
-/// What tables hold, and how reads and writes of them go.
+/// Per-table statistics, histograms, top partitions and token ranges.
 final class TableRoutes: Sendable {
     private let source: PartsSource<any TableParts>
     private let time: any TimeSource
     private let coverage: RepairCoverage
-    /// Whether requests are being counted by partition.
+    /// Whether a `toppartitions` sampling is running.
     private let isSampling = Atomic<Bool>(false)
 
     init(_ lifecycle: NodeLifecycle, time: any TimeSource, coverage: RepairCoverage) {
@@ -35,14 +35,14 @@ final class TableRoutes: Sendable {
 
     // MARK: Statistics
 
-    /// What is known of one table, over all shards.
+    /// The figures of one table, summed over all shards.
     struct TableFigures: Sendable {
         let table: TableDefinition
         let statistics: TableStatistics
         let meters: TableMeters
         let snapshotByteCount: Int
         let pendingCompactionCount: Int
-        /// From 0 to 1; nil where there is one copy.
+        /// From 0 to 1; nil if the table has a single replica.
         var repairedShare: Double?
         var speculationCount = 0
     }
@@ -66,7 +66,7 @@ final class TableRoutes: Sendable {
         }
     }
 
-    /// Parameters: `name`, any number of them, is KEYSPACE or KEYSPACE.TABLE; with `ignore` all but these are wanted.
+    /// Each `name` parameter is KEYSPACE or KEYSPACE.TABLE. With `ignore`, the named tables are excluded instead.
     private func tableStatistics(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let names: [String] = request.parameters("name")
         let ignores: Bool = request.flag("ignore")
@@ -98,7 +98,7 @@ final class TableRoutes: Sendable {
         return .object(members)
     }
 
-    /// With what is known beyond this node's own files.
+    /// Adds the figures that do not come from storage: speculative retries and repair coverage.
     private func withCoordination(_ figures: [TableFigures]) async throws(AdminFailure) -> [TableFigures] {
         let group: ShardGroup = try source.current().parts.group
         let counts: [UUID: Int] = try await carryOut {
@@ -163,9 +163,9 @@ final class TableRoutes: Sendable {
         return .record(["tables": .array(all)])
     }
 
-    // MARK: The busiest partitions
+    // MARK: Top partitions
 
-    /// Parameters: `duration` in milliseconds, `size` of the tables in which partitions are counted, `top`.
+    /// Parameters: `duration` in milliseconds, `size` for the sampler's capacity, and `top` for the number of results.
     private func topPartitions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
@@ -217,7 +217,7 @@ final class TableRoutes: Sendable {
 
     // MARK: Ranges
 
-    /// The ranges of tokens of a keyspace, each with its replicas.
+    /// Returns the token ranges of a keyspace, each with its replicas.
     private func describeRing(_ request: HTTPRequest) throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let schema: Schema = LiveSchema.whole(metadata.schema)
@@ -248,7 +248,7 @@ final class TableRoutes: Sendable {
 }
 
 extension TableRoutes.TableFigures {
-    /// With the names of Cassandra's `tablestats --format json`.
+    /// Uses the field names of Cassandra's `tablestats --format json`.
     var json: JSONValue {
         let partitions: LogHistogram = statistics.partitionByteCounts
         let ratio: Double =
@@ -282,7 +282,7 @@ extension TableRoutes.TableFigures {
             "compactions_completed": .integer(statistics.compactionCount),
             "bytes_flushed": .integer(statistics.flushedByteCount),
             "compaction_bytes_written": .integer(statistics.compactedByteCount),
-            // What has one copy is as equal as it can be.
+            // A table with a single replica counts as fully repaired.
             "percent_repaired": .decimal(ReportedNumber.percent(repairedShare ?? 1)),
             "bloom_filter_false_positives": .integer(statistics.filterMistakeCount),
             "bloom_filter_false_ratio": .decimal(

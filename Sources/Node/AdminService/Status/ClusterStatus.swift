@@ -7,7 +7,7 @@ import Primitives
 import Query
 import Storage
 
-/// All nodes, as this one sees them.
+/// Reports on all nodes, as this node sees them.
 struct ClusterStatus: ClusterReporting {
     private let source: PartsSource<any ClusterParts>
 
@@ -28,7 +28,7 @@ struct ClusterStatus: ClusterReporting {
             }
             loads[endpoint.id] = endpoint[.load].flatMap { Double($0) }.flatMap { Int(exactly: $0.rounded()) }
         }
-        // This node need not wait until it tells the others.
+        // Use this node's current load, which may not have been gossiped yet.
         loads[NodeID(parts.local.hostID)] = await NodeLoad.byteCount(of: parts.engine, metadata.schema)
         let nodes: [RingNode] = metadata.members.filter { $0.state != .left }.map { member in
             RingNode(
@@ -114,7 +114,7 @@ struct ClusterStatus: ClusterReporting {
             var values: [GossipReport.Value] = state.entries.map { entry in
                 GossipReport.Value(name: "\(entry.key)", version: Int(entry.version), value: entry.value)
             }
-            // Who a node is and what it owns is agreed on by all and needs no gossip, but is looked for here.
+            // The host ID and tokens come from the cluster metadata, not gossip, but operators expect them here.
             let agreed: [(ApplicationState, String)] = [
                 (.hostID, member.id.description),
                 (.tokens, member.tokens.map(\.description).joined(separator: ";")),
@@ -164,16 +164,16 @@ struct ClusterStatus: ClusterReporting {
     }
 }
 
-/// Which part of a keyspace each node keeps.
+/// The share of a keyspace that each node owns.
 private struct Ownership {
-    /// Nil where there is nothing that could be said of all keyspaces.
+    /// Nil if effective ownership is not meaningful; `note` then gives the reason.
     let shares: [NodeID: Double]?
     let note: String?
 
     /// - Parameters:
-    ///   - name: of the keyspace; nil for those of users, which then must be replicated alike.
-    ///   - schema: with the node's own keyspaces.
-    ///   - shared: what all nodes have.
+    ///   - name: the keyspace; nil for all user keyspaces, which must then have the same replication.
+    ///   - schema: the schema including node-local keyspaces.
+    ///   - shared: the cluster-wide schema.
     init(
         of name: String?, in schema: Schema, shared: Schema, _ topology: Topology
     ) throws(AdminFailure) {
@@ -206,7 +206,7 @@ private struct Ownership {
         }
     }
 
-    /// The strategy without its Java package.
+    /// The replication strategy's class name, without its Java package.
     static func className(_ keyspace: KeyspaceDefinition) -> String {
         let name: String = keyspace.replication["class"] ?? "LocalStrategy"
         return name.split(separator: ".").last.map { String($0) } ?? name

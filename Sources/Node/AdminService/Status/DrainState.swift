@@ -1,7 +1,7 @@
 import Administration
 import Synchronization
 
-/// How far the node has been told to stop serving without stopping (`nodetool drain`).
+/// The progress of `nodetool drain`, which stops serving without stopping the process.
 final class DrainState: Sendable {
     enum Phase: String, Sendable {
         case draining, drained
@@ -9,10 +9,10 @@ final class DrainState: Sendable {
 
     private let state = Mutex<Phase?>(nil)
 
-    /// Nil until a drain begins.
+    /// Nil until a drain starts.
     var phase: Phase? { state.withLock { $0 } }
 
-    /// False when a drain has begun before.
+    /// Returns false if a drain has already started.
     func begin() -> Bool {
         state.withLock { phase in
             defer { phase = phase ?? .draining }
@@ -20,7 +20,7 @@ final class DrainState: Sendable {
         }
     }
 
-    /// Refuses work that needs clients or other nodes.
+    /// Once a drain has started, rejects work that needs clients or peers.
     func refuseOnceBegun() throws(AdminFailure) {
         if phase != nil { throw .unavailable("The node is drained: restart it to serve requests again.") }
     }

@@ -48,7 +48,7 @@ struct NodeStatus: NodeReporting {
             guard metadata.member(NodeID(parts.local.hostID))?.state == .normal else {
                 return Readiness(isReady: false, reason: "The node is not a normal member of its cluster.")
             }
-            // Without a majority a node still serves, and whoever waits for it before the next one starts must not wait.
+            // A node serves even without a metadata majority, and must not keep the next node from being started.
             return Readiness(
                 isReady: condition.isServing, reason: condition.isWell ? nil : "The node \(condition).")
         } catch {
@@ -119,7 +119,7 @@ struct NodeStatus: NodeReporting {
             })
     }
 
-    /// In Cassandra's words. Whoever is no member yet waits for its turn to join.
+    /// Returns the mode under Cassandra's name. A node that is not a member yet is waiting for its turn to join.
     private func operationMode(_ state: MemberState?) -> String {
         if let draining = draining.phase { return draining.rawValue.uppercased() }
         if state == .left { return "DECOMMISSIONED" }
@@ -129,7 +129,7 @@ struct NodeStatus: NodeReporting {
 }
 
 extension TrafficCounts {
-    /// Messages that never reached the other node's code.
+    /// Messages that never reached the peer's handler.
     fileprivate var droppedMessages: UInt64 { expiredOutgoing &+ overloadedOutgoing &+ undelivered }
 }
 

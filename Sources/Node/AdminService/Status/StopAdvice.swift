@@ -3,18 +3,18 @@ import Coordination
 import DataModel
 import NodeCore
 
-/// Whether a node may be stopped now, so that everything that was served at QUORUM still is.
+/// Whether a node can be stopped now without losing QUORUM for any data.
 package enum StopAdvice: Equatable, Sendable {
     case yes
-    /// Not while others are down or move data; it is worth to ask again.
+    /// Other nodes are down or streaming; ask again later.
     case notNow(String)
-    /// Waiting does not help: there are too few copies of something.
+    /// Waiting does not help: some data has too few replicas.
     case notWithoutLoss(String)
 }
 
-/// Answers from who holds what and who is up. A pure value.
+/// Computes `StopAdvice` from replica placement and node liveness. A pure value.
 struct StopQuestion {
-    /// A keyspace and who holds it.
+    /// A keyspace and its replicas.
     struct Holding {
         let keyspace: String
         let placement: Placement
@@ -23,17 +23,17 @@ struct StopQuestion {
 
     let node: NodeID
     let holdings: [Holding]
-    /// Those who agree on changes of the schema and of the ring.
+    /// The metadata voters, which agree on schema and ring changes.
     let voters: [NodeID]
-    /// The datacenter of a node; nil for one that is not known.
+    /// The datacenter of a node; nil if the node is unknown.
     let datacenter: (NodeID) -> String?
-    /// Whether a node is up and stores what it is sent.
+    /// Whether a node is up and accepts writes.
     let isUsable: (NodeID) -> Bool
     let name: (NodeID) -> String
-    /// Whether a node has lost data of a keyspace, so that it cannot answer reads of it.
+    /// Whether a node has lost data of a keyspace, so that it cannot serve reads of it.
     var isIncomplete: (NodeID, String) -> Bool = { _, _ in false }
 
-    /// What cannot be had by waiting comes first, so that nobody waits for it.
+    /// A permanent obstacle takes precedence, so that the caller does not wait in vain.
     var advice: StopAdvice {
         var wait: StopAdvice?
         for holding in holdings {
@@ -81,7 +81,7 @@ struct StopQuestion {
                 + "\(missing.map(name).sorted().joined(separator: ", ")) cannot serve it now.")
     }
 
-    /// One or two voters have no majority without one of them whenever it is stopped.
+    /// With one or two voters, stopping one always loses the majority, so waiting would not help.
     private var votersAdvice: StopAdvice {
         guard voters.count > 2, voters.contains(node) else { return .yes }
         let left: Int = voters.count { $0 != node && isUsable($0) }

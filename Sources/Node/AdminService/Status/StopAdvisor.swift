@@ -12,10 +12,10 @@ final class StopAdvisor: StopAdvising {
     private let source: PartsSource<any StopParts>
     private let time: any TimeSource
     private let draining: DrainState
-    /// Requests that wait until the node may be stopped.
+    /// The number of requests waiting until the node may be stopped.
     private let stopWaiterCount = Atomic<Int>(0)
     private static let stopWaiterLimit = 8
-    /// How often somebody who waits is thought of.
+    /// The polling interval of a waiting request.
     private static let interval: Duration = .milliseconds(500)
     private static let pingTimeout: Duration = .seconds(1)
 
@@ -27,7 +27,7 @@ final class StopAdvisor: StopAdvising {
 
     func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice {
         var left: Duration = patience
-        // Whoever has gone is not noticed before the answer, and must not take the place of other probes.
+        // Limit the waiters: a disconnect is not noticed until the response, and they must not crowd out other probes.
         let waiters: Int = stopWaiterCount.wrappingAdd(1, ordering: .relaxed).newValue
         defer { stopWaiterCount.wrappingSubtract(1, ordering: .relaxed) }
         if waiters > StopAdvisor.stopWaiterLimit { left = .zero }
@@ -53,7 +53,7 @@ final class StopAdvisor: StopAdvising {
         return advice(parts, metadata, conditions, silent: await silentNodes(parts))
     }
 
-    /// The nodes that are believed to be up and do not answer now.
+    /// Returns the nodes that are considered up but do not respond to a ping.
     private func silentNodes(_ parts: any StopParts) async -> Set<NodeID> {
         let others: [NodeID] = parts.gossip.liveness.alive.filter { $0 != NodeID(parts.local.hostID) }
         return await parts.messages.service.silentNodes(among: others, within: StopAdvisor.pingTimeout, parts.host)
@@ -63,7 +63,7 @@ final class StopAdvisor: StopAdvising {
         _ parts: any StopParts, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeCondition], silent: Set<NodeID>
     ) -> StopAdvice {
         let local = NodeID(parts.local.hostID)
-        // Whoever owns nothing, or serves nobody any more, leaves no gap.
+        // Stopping a node that is drained or owns no tokens does not affect availability.
         if draining.phase == .drained || metadata.member(local)?.tokens.isEmpty ?? true { return .yes }
         let topology = Topology(metadata, local: local)
         let keyspaces: [KeyspaceDefinition] = metadata.schema.sortedKeyspaces.filter {

@@ -1,6 +1,6 @@
 import Environment
 
-/// Measures the time since the node began to start.
+/// Measures the time since the start of node startup.
 struct Uptime: Sendable {
     private let time: any TimeSource
     private let startedAt: UInt64

@@ -5,9 +5,9 @@ import DataModel
 import Environment
 import Query
 
-/// The named consumers of change feeds as `system_views` and the admin port show them.
+/// Formats the named consumers of change feeds for `system_views` and the admin port.
 extension ConsumerStatus {
-    /// Metrics and the dashboard must answer while other nodes do not.
+    /// Metrics and the dashboard must respond even if peers do not.
     private static let timeout: Duration = .seconds(1)
     private static let limitPerTable: Int = 1_000
 

@@ -10,7 +10,7 @@ import NodeCore
 import Primitives
 import Query
 
-/// The rows of the tables of `system_views` about other nodes and about work that is under way.
+/// The `system_views` tables about peers and work in progress.
 extension SystemViewRows {
     func gossipRows() async throws(AdminFailure) -> [LiveViews.Row] {
         try await cluster.gossip().nodes.compactMap { node in
@@ -22,7 +22,7 @@ extension SystemViewRows {
             for value in node.values {
                 let name: String = value.name.lowercased()
                 row[name + "_version"] = .int(value.version)
-                // Of the tokens there is no column: they are many.
+                // There is no column for the tokens, because there are too many.
                 if name != "tokens" { row[name] = .text(value.value) }
             }
             return row
@@ -50,7 +50,7 @@ extension SystemViewRows {
         }
     }
 
-    /// What clients wait for: requests of the general path, and reads of single rows that other replicas are asked about.
+    /// Lists the requests in progress: those on the general path, and single-row reads that wait for other replicas.
     func queryRows() async throws(AdminFailure) -> [LiveViews.Row] {
         let parts: any SystemViewParts = try source.current().parts
         var rows: [LiveViews.Row] = []
@@ -91,13 +91,13 @@ extension SystemViewRows {
         }
     }
 
-    /// A QUERY begins with its statement.
+    /// A QUERY body starts with the statement text.
     private static func text(of request: [UInt8]) -> String {
         var reader = ByteReader(request.span.bytes)
         return (try? reader.readLongString()) ?? ""
     }
 
-    /// An EXECUTE begins with the statement's id, in every version of the protocol.
+    /// An EXECUTE body starts with the statement ID in every protocol version.
     private static func statement(of request: [UInt8]) -> StatementID? {
         guard request.count >= 2 else { return nil }
         let count = Int(request[0]) << 8 | Int(request[1])
@@ -121,7 +121,7 @@ extension SystemViewRows {
         }
     }
 
-    // MARK: Work
+    // MARK: Streaming
 
     func streamRows() async throws(AdminFailure) -> [LiveViews.Row] {
         let (parts, metadata) = try source.current()
@@ -147,7 +147,7 @@ extension SystemViewRows {
         var row: LiveViews.Row = [
             "id": .uuid(id), "follower": .boolean(!streams.contains(where: \.isIncoming)),
             "operation": .text(streams.first?.title ?? ""), "peers": .texts(peers.sorted()), "status": .text(status),
-            // Before the end it is known only about how much there is.
+            // The total is only an estimate until the stream finishes.
             "progress_percentage": .float(isDone ? 100 : Float(min(99, (share * 10_000).rounded() / 100))),
             "bytes_to_receive": sum(true) { max($0.byteTotal, $0.byteCount) },
             "bytes_received": sum(true, \.byteCount), "bytes_to_send": sum(false) { max($0.byteTotal, $0.byteCount) },

@@ -5,9 +5,9 @@ import NodeCore
 import Query
 import Storage
 
-/// Indexes as `system_views` shows them.
+/// The `system_views` tables about indexes.
 extension SystemViewRows {
-    /// - Parameter all: whether those are wanted too that are not storage-attached, with what they take.
+    /// - Parameter all: whether to include indexes that are not storage-attached, and to report sizes.
     func indexRows(all: Bool) async throws(AdminFailure) -> [LiveViews.Row] {
         let engine: StorageEngine = try source.current().parts.engine
         var rows: [LiveViews.Row] = []
@@ -36,7 +36,7 @@ extension SystemViewRows {
                     }
                     row["analyzer"] = .text(options.isEmpty ? "NoOpAnalyzer" : options.joined(separator: ", "))
                     row["is_string"] = .boolean(type == .text || type == .ascii)
-                    // What is not built yet is searched row by row.
+                    // Data that is not indexed yet is scanned row by row.
                     row["is_queryable"] = .boolean(true)
                 }
                 rows.append(row)

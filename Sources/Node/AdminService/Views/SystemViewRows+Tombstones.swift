@@ -8,9 +8,9 @@ import Primitives
 import Query
 import Storage
 
-/// Where tombstones are, and why they stay (docs/operating/repair.md).
+/// Reports where tombstones are, and why they have not been purged (docs/operating/repair.md).
 extension SystemViewRows {
-    /// The rows of `system_views.tombstones`: one for each file that has any.
+    /// The rows of `system_views.tombstones`: one for each SSTable that has any.
     func tombstoneRows() async throws(AdminFailure) -> [LiveViews.Row] {
         let (parts, metadata) = try source.current()
         let now: Int64 = parts.host.time.wallSeconds
@@ -43,9 +43,9 @@ extension SystemViewRows {
     }
 }
 
-/// Why the tombstones of a file are still there. A pure value.
+/// Explains why the tombstones of an SSTable have not been purged. A pure value.
 struct TombstoneStay {
-    /// As people read it.
+    /// The raw values are shown to users.
     enum Reason: String {
         case damage = "a corrupt SSTable"
         case never = "tombstone_gc is disabled"
@@ -55,19 +55,19 @@ struct TombstoneStay {
         case older = "shadows older data in other SSTables"
     }
 
-    /// How many may go as far as their age is concerned.
+    /// The number of tombstones that are old enough to be purged.
     let droppableCount: Int
-    /// Why the oldest one stays; nil when nothing keeps it from going with the next merge of the file.
+    /// Why the oldest tombstone is retained; nil if the next compaction of the SSTable can purge it.
     let reason: Reason?
-    /// When the oldest one was made.
+    /// When the oldest tombstone was created.
     let oldestSeconds: Int64?
-    /// When the least verified range of the file was verified; nil when it never was, or when that does not matter.
+    /// When the SSTable's least recently verified range was verified; nil if never, or if that is irrelevant.
     let verifiedAtSeconds: Int64?
-    /// Replicas that are down, without which it cannot be verified.
+    /// The down replicas that block the verification of that range.
     let waitsFor: [NodeID]
 
     /// - Parameters:
-    ///   - ranges: those of the table that this node shares with other replicas.
+    ///   - ranges: the table's ranges that this node shares with other replicas.
     ///   - isIncoming: whether older rows may still arrive by a stream or an import.
     init(
         _ file: StoredTombstones, _ purge: TombstonePurge, _ ranges: [RangeStatus], isIncoming: Bool, nowSeconds: Int64
@@ -102,7 +102,7 @@ struct TombstoneStay {
 }
 
 extension RingRange {
-    /// Whether a run of tokens has one of the range.
+    /// Whether the range intersects `tokens`.
     fileprivate func meets(_ tokens: ClosedRange<Token>) -> Bool {
         unwrapped.contains { part in
             let last: Token = part.end == .minimum ? .maximum : part.end

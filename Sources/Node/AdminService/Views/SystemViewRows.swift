@@ -10,7 +10,7 @@ import Query
 import Storage
 import Views
 
-/// The rows of the tables of `system_views` that show how the node is now.
+/// Produces the rows of the `system_views` tables that show the node's live state.
 struct SystemViewRows: Sendable {
     let source: PartsSource<any SystemViewParts>
     let time: any TimeSource
@@ -37,7 +37,7 @@ struct SystemViewRows: Sendable {
         self.repairs = repairs
     }
 
-    /// - Throws: when the rows cannot be determined, as while the node starts or stops.
+    /// - Throws: if the rows are unavailable, as while the node is starting or stopping.
     func viewRows(_ table: String) async throws(CQLError) -> [LiveViews.Row] {
         do throws(AdminFailure) {
             switch table {
@@ -242,7 +242,7 @@ struct SystemViewRows: Sendable {
         }
     }
 
-    /// - Parameter count: how many there were, where not all were measured.
+    /// - Parameter count: the total number of requests, if the histogram is only a sample.
     private static func latency(_ histogram: LogHistogram, _ count: Int?, _ seconds: Double) -> LiveViews.Row {
         let count: Int = count ?? Int(clamping: histogram.count)
         func milliseconds(_ nanoseconds: UInt64) -> ViewValue { .double(Double(nanoseconds) / 1_000_000) }

@@ -3,7 +3,7 @@ import DataModel
 import Query
 import Views
 
-/// A materialized view as system tables and the admin port show it.
+/// Formats the status of a materialized view for system tables and the admin port.
 extension ViewStatus {
     var json: JSONValue {
         .record([

@@ -6,7 +6,7 @@ import NodeCore
 import Primitives
 import Synchronization
 
-/// The one cluster repair that a node coordinates at a time: its operation while it runs, and its checkpoint until it completes.
+/// Limits a node to one cluster repair at a time. Holds its operation, and its checkpoint until it completes.
 final class ClusterRepairSlot: Sendable {
     private static let magic: UInt32 = 0x4D4C_5243
     private static let filePause: Duration = .milliseconds(10)
@@ -16,7 +16,7 @@ final class ClusterRepairSlot: Sendable {
 
     var running: Operation? { operation.withLock { $0?.hasEnded == false ? $0 : nil } }
 
-    /// Begins an operation, unless one is running.
+    /// Starts an operation. Throws if one is already running.
     func claim(_ begin: () -> Operation) throws(AdminFailure) -> Operation {
         let begun: Operation? = operation.withLock { operation in
             if operation?.hasEnded == false { return nil }
@@ -38,7 +38,7 @@ final class ClusterRepairSlot: Sendable {
             return try RepairCheckpoint(decoding: bytes.span.bytes)
         } catch {
             var cause: String = "\(error)"
-            // That error's own advice, to replace the node, is for files that the node cannot do without.
+            // Drop that error's advice to replace the node: it is meant for files that the node cannot do without.
             if case MetadataError.damaged(let path, let reason) = error { cause = "\(path) is corrupt (\(reason))" }
             throw .unavailable(
                 "The progress of the last cluster repair cannot be read: \(cause). Start again with "
@@ -65,7 +65,7 @@ final class ClusterRepairSlot: Sendable {
         } catch { return .record(["error": .string(error.reason)]) }
     }
 
-    /// Gives one caller at a time the record: even loading it may write.
+    /// Serializes access to the record, because even loading it may write.
     private func withFile<Value: Sendable>(
         _ parts: any RepairParts, _ body: (DurableRecord) async throws -> Value
     ) async throws -> Value {

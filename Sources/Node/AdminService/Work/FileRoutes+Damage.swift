@@ -6,7 +6,7 @@ import Primitives
 import Query
 import Storage
 
-/// Damaged files: which there are, how they are looked for, and what can be saved of them.
+/// Corrupt SSTables: listing them, the status of background verification, and scrubbing.
 extension FileRoutes {
     func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let parts: any FileParts = try source.current().parts
@@ -47,7 +47,7 @@ extension FileRoutes {
         }
     }
 
-    /// What a scrub could save of a file, and what not.
+    /// Reports what a scrub recovered from an SSTable, and what was lost.
     private static func record(_ found: ScrubOutcome.Finding) -> JSONValue {
         let fate: (name: String, reason: String?) =
             switch found.fate {
@@ -81,7 +81,7 @@ extension FileRoutes {
         ]
     }
 
-    /// How far the reader of all files is, and what is damaged now.
+    /// Reports the progress of background verification, and the SSTables that are currently corrupt.
     func damage() async throws(AdminFailure) -> JSONValue {
         let parts: any FileParts = try source.current().parts
         let engine: StorageEngine = parts.engine

@@ -6,7 +6,7 @@ import Primitives
 import Query
 import Storage
 
-/// Flushing, merging, checking and rewriting files.
+/// The routes that flush, compact, verify and rewrite SSTables.
 struct FileRoutes: Sendable {
     let source: PartsSource<any FileParts>
     let time: any TimeSource
@@ -42,7 +42,7 @@ struct FileRoutes: Sendable {
         ]
     }
 
-    /// Begins work that is done table by table.
+    /// Starts an operation that processes the chosen tables one at a time.
     private func eachTable(
         _ name: String, _ request: HTTPRequest,
         _ body: @escaping @Sendable (StorageEngine, TableDefinition, Operation) async throws -> Void
@@ -60,7 +60,7 @@ struct FileRoutes: Sendable {
         }
     }
 
-    /// Makes the files of a table's indexes anew.
+    /// Rebuilds the index files of a table.
     private func rebuildIndexes(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().parts.engine
         let names: [String] = request.parameters("index")
@@ -78,7 +78,7 @@ struct FileRoutes: Sendable {
         }
     }
 
-    /// Has an operation show, and end, the compactions of its tables.
+    /// Makes an operation report the progress of its tables' compactions, and stop them when it is stopped.
     static func follow(_ tables: [TableDefinition], of engine: StorageEngine, _ operation: Operation) {
         let names: Set<String> = Set(tables.map { "\($0.keyspace).\($0.name)" })
         @Sendable func running() async -> [CompactionProgress] {
@@ -131,7 +131,7 @@ struct FileRoutes: Sendable {
         return try eachTable("compact", request) { engine, table, _ in try await engine.compact(table: table.id) }
     }
 
-    /// The range of tokens that a request names; nil for all.
+    /// Returns the token range that a request specifies, or nil for all tokens.
     private func tokens(_ request: HTTPRequest) throws(AdminFailure) -> ClosedRange<Token>? {
         if let key = request.parameter("key") {
             let token: Token = try PartitionKeyText.token(of: key, try source.chosenTable(request).partitionKey)
@@ -157,10 +157,10 @@ struct FileRoutes: Sendable {
         }
     }
 
-    /// Reads all files of tables.
+    /// Verifies all SSTables of the tables.
     ///
-    /// - Returns: how many there are.
-    /// - Throws: a sentence that names those that are damaged.
+    /// - Returns: the number of SSTables.
+    /// - Throws: an error that lists the corrupt ones.
     private static func check(
         _ tables: [TableDefinition], _ engine: StorageEngine, _ operation: Operation
     ) async throws -> Int {
@@ -183,7 +183,7 @@ struct FileRoutes: Sendable {
         return fileCount
     }
 
-    /// The files that may have a partition, on this node.
+    /// Lists the SSTables on this node that may contain a partition.
     private func files(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
         let table: TableDefinition = try source.chosenTable(request)

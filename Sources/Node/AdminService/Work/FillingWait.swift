@@ -8,8 +8,8 @@ import Primitives
 extension Node.Parts {
     private static let fillingLookPeriod: Duration = .milliseconds(250)
 
-    /// Waits until no node is still fetching ranges of some keyspaces that it gained without streaming: it would refuse a
-    /// repair or a rebuild. While a node is down, that fetch may not end, so nothing is waited for.
+    /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
+    /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
     func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
         while let present = metadata.current, let node = await fillingMember(of: keyspaces, in: present) {
             if operation.isStopWanted { throw CancellationError() }

@@ -51,7 +51,7 @@ struct HintRoutes: HandoffControl {
 
     func pendingHints() async throws(AdminFailure) -> PendingHintsReport {
         let (parts, metadata) = try source.current()
-        // The newest are in memory, and counted once they are in files.
+        // The newest hints are in memory, and are counted only once flushed.
         await parts.hints.flush()
         let backlog: [HintStore.Backlog] = await parts.hints.backlog()
         return PendingHintsReport(
@@ -68,10 +68,10 @@ struct HintRoutes: HandoffControl {
 
     func truncateHints(of node: String?) async throws(AdminFailure) {
         let (parts, metadata) = try source.current()
-        // Of which ranges the hints are nobody looks up: all are verified soon.
+        // The ranges of the hints are not looked up, so mark all ranges for early verification.
         if await !parts.hints.backlog().isEmpty { parts.repair.missed.noteEverything() }
         guard let node else { return await parts.hints.truncate() }
-        // A node that has left may still have hints here, and is known by its id alone.
+        // A node that has left may still have hints here, and may be known only by its ID.
         let named: [Member] = metadata.members.filter { member in
             member.id.description == node || member.internode.hostText == node || member.internode.description == node
         }

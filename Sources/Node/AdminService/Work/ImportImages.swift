@@ -7,7 +7,7 @@ import Primitives
 import Query
 import Storage
 
-/// Adds the table's present rows to imported mutations, for a change feed with images or counters.
+/// Adds the table's current rows to imported mutations, for a change feed with images or counters.
 ///
 /// Imported cells are often older than the table's. Without images, the feed would show them as the new rows.
 struct ImportImages: Sendable {

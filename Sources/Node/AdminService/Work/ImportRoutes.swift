@@ -15,8 +15,8 @@ import Synchronization
 import TableFiles
 import Views
 
-/// Taking in files: those of a snapshot of this cluster as they are, and those of Cassandra, or of tables that are not
-/// named, row by row.
+/// Imports SSTables. Those of a snapshot of this cluster are linked as they are. Cassandra's, and those imported
+/// without naming a table, are written row by row.
 struct ImportRoutes: Sendable {
     private let source: PartsSource<any ImportParts>
     private let operations: Operations
@@ -89,7 +89,7 @@ struct ImportRoutes: Sendable {
         if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseOnceBegun() }
     }
 
-    /// Says that rows may not be served, where the node does not own all tokens of a table.
+    /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
     private static func warning(for table: TableDefinition, _ parts: any ImportParts) -> String? {
         guard let metadata = parts.metadata.current, let owned = parts.ring.owned(in: metadata)[table.keyspace],
             !owned.contains(RangeSet.wholeRing)
@@ -118,7 +118,7 @@ struct ImportRoutes: Sendable {
         }
     }
 
-    /// - Throws: when something was not taken in: what, why, and what was.
+    /// - Throws: if any table failed, with the reasons and a list of what was imported.
     private static func report(_ all: [TableImport.Outcome]) throws(AdminFailure) -> JSONValue {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
         let good: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
@@ -147,7 +147,7 @@ struct ImportRoutes: Sendable {
         ])
     }
 
-    /// What went wrong; what did so for many tables is said once.
+    /// Describes the failures, grouping the tables that failed for the same reason.
     private static func failures(_ outcomes: [TableImport.Outcome]) -> [String] {
         var reasons: [String] = []
         var tables: [String: [String]] = [:]
@@ -178,7 +178,7 @@ extension ImportParts {
         guard let replication = metadata.current?.schema.keyspace(table.keyspace)?.replication,
             let topology = repair.topology()
         else { return [:] }
-        // The import then goes row by row, and reports the error.
+        // The import then falls back to row by row, which reports the error.
         guard let placement = try? topology.placement(forKeyspace: table.keyspace, replication: replication) else {
             return nil
         }
@@ -213,14 +213,14 @@ extension TableIngest.Outcome {
     }
 }
 
-/// The cluster of a running node, for an import.
+/// The running node's cluster, as the target of an import.
 final class LiveImportTarget: ImportTarget {
     private struct BegunTable: Sendable {
-        /// Takes no files: it tells whether the table is still the one that the import began with.
+        /// Receives no files. It only detects whether the table was truncated or dropped since the import started.
         let ingest: TableIngest
         let hold: ImportHold
         let startMicroseconds: Int64
-        /// Truncations with a greater stamp began after the import.
+        /// Truncations with a greater stamp started after the import.
         let truncation: Int64
     }
 
@@ -228,7 +228,7 @@ final class LiveImportTarget: ImportTarget {
     private let parts: any ImportParts
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
-    /// Replicas that are busy or away for a moment are waited for; each pause is twice as long as the one before.
+    /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
     private static let firstPause: Duration = .milliseconds(250)
 
@@ -255,7 +255,7 @@ final class LiveImportTarget: ImportTarget {
             var statement: Statement = try CQLParser.parse(piece.text).statement
             var unsaid: Set<String> = table.id.high == 0 ? ["id"] : []
             if table.options.compaction.isEmpty { unsaid.insert("compaction") }
-            // Until the whole cluster knows indexes, the table does without them.
+            // Skip indexes until the whole cluster supports them.
             if case .createIndex = statement, (parts.metadata.current?.formats ?? .first) < .indexes { continue }
             if !unsaid.isEmpty, case .createTable(let create) = statement {
                 statement = .createTable(create.reduced(keepsCompactStorage: true) { !unsaid.contains($0.name) })
@@ -296,10 +296,10 @@ final class LiveImportTarget: ImportTarget {
         for table in begun.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
     }
 
-    /// Dates rows at the start of the import, so that replicas refuse them after any later truncation. That has removed
-    /// the imported tombstones which cover them.
+    /// Dates rows at the start of the import, so that replicas reject them after any later truncation. Such a
+    /// truncation has removed the imported tombstones that cover them.
     ///
-    /// - Throws: when the table was truncated or dropped on this node since then.
+    /// - Throws: if the table has been truncated or dropped on this node since then.
     private func ticket(for table: UUID) async throws -> WriteTicket {
         let found: BegunTable? = begun.withLock { $0.first { $0.ingest.tableID == table } }
         try await (found?.ingest.check() ?? .gone).requireLive()
@@ -354,7 +354,7 @@ final class LiveImportTarget: ImportTarget {
         }
     }
 
-    /// Explains a missing quorum: at once if the cluster is too small ever to have one, otherwise after the last attempt.
+    /// Explains a missing quorum: immediately if the cluster is too small for one, otherwise after the last attempt.
     private func requireQuorumInReach(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
         guard case .unavailable(_, let required, let alive) = failure else { return }
         let nodeCount: Int = parts.metadata.current?.members.count { $0.state != .left } ?? required

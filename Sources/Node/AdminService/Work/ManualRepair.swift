@@ -7,7 +7,7 @@ import NodeCore
 import Primitives
 import Storage
 
-/// Carries out one repair that an operator has asked for: plans it, starts its job, and reports and saves its progress.
+/// Runs one repair requested by an operator: plans it, starts its job, and reports and saves its progress.
 struct ManualRepair: Sendable {
     private static let lookPeriod: Duration = .milliseconds(250)
     /// Checkpoints are two seconds apart, and further if they are large.
@@ -20,7 +20,7 @@ struct ManualRepair: Sendable {
     private let keyspaces: [String]
     private let tableIDs: Set<UUID>
 
-    /// - Throws: `.invalid` for options that are wrong, so that they are refused before any wait.
+    /// - Throws: `.invalid` for invalid options, so that they are rejected before any waiting.
     init(
         _ options: RepairOptions, _ tables: [RepairTable], _ parts: any RepairParts, _ coordinator: RepairCoordinator
     ) throws(AdminFailure) {
@@ -39,7 +39,7 @@ struct ManualRepair: Sendable {
         return try await result(job.report, operation, advice: nil)
     }
 
-    /// Runs what is left of a cluster repair, and keeps its checkpoint.
+    /// Runs the remainder of a cluster repair, and keeps its checkpoint up to date.
     func run(_ operation: Operation, from first: RepairCheckpoint, in slot: ClusterRepairSlot) async throws -> JSONValue
     {
         var checkpoint: RepairCheckpoint = first
@@ -77,7 +77,7 @@ struct ManualRepair: Sendable {
         } catch { throw .invalid(error.description) }
     }
 
-    /// Waits until no ALTER KEYSPACE is moving the data of the tables, and starts the repair of their replicas then.
+    /// Waits until no ALTER KEYSPACE is moving the tables' data, and then starts the repair job.
     private func start(_ operation: Operation, after progress: RepairProgress?) async throws -> RepairJob {
         while let metadata = parts.metadata.current,
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
@@ -102,7 +102,7 @@ struct ManualRepair: Sendable {
         return job
     }
 
-    /// Reports the progress and waits a moment; false once the job has ended.
+    /// Reports the progress and sleeps briefly. Returns false once the job has finished.
     private func look(at job: RepairJob, _ operation: Operation) async throws -> Bool {
         let report: RepairReport = job.report
         guard report.state == .running else { return false }
@@ -112,7 +112,7 @@ struct ManualRepair: Sendable {
     }
 
     private func result(_ report: RepairReport, _ operation: Operation, advice: String?) async throws -> JSONValue {
-        // What was hashed need not be hashed again by the next process.
+        // Persist the hashes, so that they need not be recomputed after a restart.
         try await parts.engine.saveHashes()
         ManualRepair.note(report, operation)
         switch report.state {

@@ -9,7 +9,7 @@ import Primitives
 import Query
 import Synchronization
 
-/// Nodes that come, go and move, as operators see them and have it done.
+/// The routes that add, remove and move nodes, and report on those changes.
 struct MembershipRoutes: Sendable {
     private let source: PartsSource<any MembershipParts>
     private let operations: Operations
@@ -203,9 +203,9 @@ struct MembershipRoutes: Sendable {
         return all.map { MembershipRoutes.json($0, metadata) }
     }
 
-    /// Begins a change of the ring and follows it to its end.
+    /// Starts a ring change and follows it to completion.
     ///
-    /// - Parameter begin: gets the ID that a new change is to have, and returns that of the change.
+    /// - Parameter begin: receives the ID for a new change, and returns the ID of the change to follow.
     private func change(
         _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
@@ -216,7 +216,7 @@ struct MembershipRoutes: Sendable {
             operation.whenStopped { try await MembershipRoutes.abort(operation.id, ring) }
             let id: UUID = try await begin(ring, operation.id)
             operation.whenStopped { try await MembershipRoutes.abort(id, ring) }
-            // If the abort is refused, the change goes on and its end is reported.
+            // If the abort is rejected, the change continues and its outcome is reported.
             if operation.isStopWanted {
                 do { try await MembershipRoutes.abort(id, ring) } catch {
                     operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", parts.metadata.current))
@@ -233,7 +233,7 @@ struct MembershipRoutes: Sendable {
         }
     }
 
-    /// Takes back a node that is still given up for a removal or replacement which never began; nil for other requests.
+    /// Reinstates a node declared dead for a removal or replacement that never started. Returns nil for other requests.
     private func revokeLoss(_ request: HTTPRequest) throws(AdminFailure) -> Operation? {
         let (parts, metadata): (any MembershipParts, ClusterMetadata) = try source.current()
         // During other changes, its removal may still be waiting on another node.
@@ -249,7 +249,7 @@ struct MembershipRoutes: Sendable {
         }
     }
 
-    /// The nodes that are given up although no change removes or replaces them.
+    /// Returns the nodes that are declared dead although no change removes or replaces them.
     private func givenUpNodes() throws(AdminFailure) -> [JSONValue] {
         let metadata: ClusterMetadata = try source.current().metadata
         let nodes: Set<NodeID> = metadata.lostNodes.subtracting(metadata.changes.compactMap(\.dead))
@@ -269,11 +269,11 @@ struct MembershipRoutes: Sendable {
         do {
             try await ring.abort(id)
         } catch RingChangeRefused.noSuchChange {
-            // It has ended already.
+            // The change has already finished.
         }
     }
 
-    /// The change that a request names: by its own id, by its node, or the only one there is.
+    /// Returns the change that a request selects by ID, kind or node, or else the only one in progress.
     private func chosenChange(_ request: HTTPRequest, orAmong waiting: [RingChange] = []) throws(AdminFailure)
         -> RingChange
     {
@@ -291,7 +291,7 @@ struct MembershipRoutes: Sendable {
         return first
     }
 
-    /// The node that a request names, by id or by address.
+    /// Returns the node that a request names by host ID or address.
     private func node(_ request: HTTPRequest) throws(AdminFailure) -> NodeID {
         guard let text = request.parameter("node") else { throw .invalid("The parameter node is required.") }
         return try node(named: text)
@@ -331,13 +331,13 @@ struct MembershipRoutes: Sendable {
         ])
     }
 
-    /// What of a change every node knows to have been handed over, from 0 to 1.
+    /// Returns the fraction of a change that the metadata records as handed over.
     private static func share(of change: RingChange, _ metadata: ClusterMetadata) -> Double {
         let whole: Double = metadata.remaining(of: change).union(change.handedOver).share
         return whole > 0 ? change.handedOver.share / whole : 0
     }
 
-    /// Addresses, which people know, instead of ids.
+    /// Replaces the host IDs in a message with addresses, which operators recognize.
     private static func withAddresses(_ words: String, _ metadata: ClusterMetadata?) -> String {
         // Progress is polled often, and most of its texts name no node.
         guard words.utf8.contains(UInt8(ascii: "-")) else { return words }
@@ -353,7 +353,7 @@ struct MembershipRoutes: Sendable {
             let running: [StreamProgress] = streams.receiver.progress().filter { !$0.isDone }
             guard !running.isEmpty else { return nil }
             let byteCount: Int = running.reduce(0) { $0 + $1.byteCount }
-            // How much there is, is known only about; more of it may have come.
+            // The total is only an estimate, and may be exceeded.
             return (byteCount, max(byteCount, running.reduce(0) { $0 + $1.byteTotal }))
         }
     }

@@ -6,10 +6,10 @@ import NodeCore
 import Primitives
 
 extension RepairReport {
-    /// Sample keys are cut after this many Unicode scalars.
+    /// Sample keys are truncated to this many Unicode scalars.
     private static let keyLengthLimit: Int = 200
 
-    /// The figures, as lists of repairs have them.
+    /// The summary used in lists of repairs.
     var json: JSONValue {
         .record([
             "id": .string(id.description), "keyspace": .string(options.keyspace),
@@ -43,7 +43,7 @@ extension RepairReport {
         ])
     }
 
-    /// The figures, what was skipped, and where a preview has found differences.
+    /// Returns the summary, plus what was skipped and where a preview found differences.
     func detailedJSON(_ metadata: ClusterMetadata?) -> JSONValue {
         let skipped: [JSONValue] = omissions.map { omission in
             .record([

@@ -9,7 +9,7 @@ import Primitives
 import Query
 import Storage
 
-/// Repairs: beginning them, watching them, and how verified the ranges are.
+/// The routes that start and monitor repairs, and report the verification status of ranges.
 struct RepairRoutes: Sendable {
     private let source: PartsSource<any RepairParts>
     private let operations: Operations
@@ -61,7 +61,7 @@ struct RepairRoutes: Sendable {
         return running
     }
 
-    // MARK: Beginning
+    // MARK: Starting
 
     private func repair(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let repair: ManualRepair = try manualRepair(request, isClusterWide: false)
@@ -111,7 +111,7 @@ struct RepairRoutes: Sendable {
         return try ManualRepair(options, tables, parts, coordinator)
     }
 
-    /// The shared tables that a request names; all that have several copies when it names none.
+    /// Returns the shared tables that a request names, or by default all except the repair history.
     private func repairTables(
         _ request: HTTPRequest, _ all: [RepairTable], _ schema: Schema
     ) throws(AdminFailure) -> [RepairTable] {
@@ -121,7 +121,7 @@ struct RepairRoutes: Sendable {
         }
         guard let keyspace = request.parameter("keyspace") else {
             guard request.parameters("table").isEmpty else { throw .invalid("The parameter keyspace is required.") }
-            // Each repair writes its own history: it would always find that this differs.
+            // Each repair writes to its history tables, so it would always find them different.
             return all.filter {
                 $0.keyspace != SystemKeyspaceNames.distributed || $0.id == ChangeConsumers.definition.id
             }
@@ -192,7 +192,7 @@ struct RepairRoutes: Sendable {
         return member.id
     }
 
-    // MARK: Watching
+    // MARK: Monitoring
 
     func repairReports() throws(AdminFailure) -> [JSONValue] {
         try repairs().coordinator.reports().map(\.json)
@@ -201,7 +201,7 @@ struct RepairRoutes: Sendable {
     private func repairStatus(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let (keyspace, tables): (String?, [String]) = (request.parameter("keyspace"), request.parameters("table"))
-        // Refuses unknown names.
+        // Rejects unknown names.
         if keyspace != nil { _ = try repairTables(request, parts.repair.tables(), metadata.schema) }
         let running: [RepairReport] = try repairs().coordinator.reports().filter { $0.state == .running }
         let continuous: ContinuousRepair = try repairs().continuous

@@ -7,7 +7,7 @@ import Primitives
 import Query
 import Storage
 
-/// Snapshots: made, listed, removed, and removed by themselves when their time is up.
+/// Creates, lists and removes snapshots, and removes expired ones automatically.
 struct SnapshotRoutes: Sendable {
     private let source: PartsSource<any SnapshotParts>
     private let time: any TimeSource
@@ -133,7 +133,7 @@ struct SnapshotRoutes: Sendable {
         return .record(["removed": .integer(chosen.count)])
     }
 
-    /// Removes snapshots whose time is up, once a minute, for as long as the node runs.
+    /// Removes expired snapshots once a minute, for as long as the node runs.
     func watchSnapshots(_ host: Host) -> any BackgroundWork {
         host.background.run("remove old snapshots", on: host.loops[0]) { [self] in
             var isTold = false
@@ -145,7 +145,7 @@ struct SnapshotRoutes: Sendable {
                     try await removeOldSnapshots(host.time.wallMicroseconds / 1_000)
                     isTold = false
                 } catch {
-                    // It is tried again each minute, and said once.
+                    // Retry every minute, but log only the first failure.
                     if !isTold {
                         logs.current.logger("storage").warning(
                             "Expired snapshots could not be removed; they use disk space until a retry succeeds",

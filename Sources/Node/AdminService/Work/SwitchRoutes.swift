@@ -11,14 +11,14 @@ import Query
 import Storage
 import Views
 
-/// What can be switched off and on while the node runs, and draining.
+/// The routes that enable and disable services at run time, and that drain the node.
 struct SwitchRoutes: Sendable {
     private let source: PartsSource<any SwitchParts>
     private let settings: LiveSettings
     private let operations: Operations
     private let certificates: NodeCertificates
     private let draining: DrainState
-    /// Held on loop 0 while the native transport is switched or a drain begins, so that their steps do not interleave.
+    /// Held on loop 0 while the native transport is toggled or a drain starts, so that their steps do not interleave.
     private let transportChanges: SerialGate = SerialGate()
 
     init(
@@ -67,14 +67,14 @@ struct SwitchRoutes: Sendable {
 
     private func gossips(_ parts: any SwitchParts) async -> Bool { await parts.gossip.gossips() }
 
-    /// The parts of a node that has not been drained.
+    /// Returns the node's components. Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchParts {
         let parts: any SwitchParts = try source.current().parts
         try draining.refuseOnceBegun()
         return parts
     }
 
-    /// Startup opens the native transport once the node has its ranges, whatever was switched before. Repair starts last.
+    /// Startup opens the native transport once the node has its ranges, overriding any toggle. Repair starts last.
     private func requireStarted(_ parts: any SwitchParts) async throws(AdminFailure) {
         if await parts.door.isOpen || parts.repair.current != nil { return }
         throw .unavailable(parts.staleRowsWait ?? "The node is starting or joining the ring.")
@@ -135,8 +135,8 @@ struct SwitchRoutes: Sendable {
 
     // MARK: Draining
 
-    /// Takes leave of clients and of the other nodes and writes everything to files, so that the next start has nothing
-    /// to replay. The process stays, for its admin port, until it is told to end.
+    /// Disconnects from clients and peers and flushes everything, so that the next startup has nothing to replay. The
+    /// process keeps serving its admin port until it is stopped.
     private func drain() async throws(AdminFailure) -> Operation {
         await transportChanges.enter()
         defer { transportChanges.leave() }
