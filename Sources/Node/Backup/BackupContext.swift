@@ -43,7 +43,7 @@ package struct BackupContext: Sendable {
         self.log = log
     }
 
-    /// Microseconds since 1970, on the clock that dates writes.
+    /// Microseconds since the Unix epoch, on the clock that timestamps writes.
     var now: Int64 { coordination.parts.clock.data.current }
 
     func newID() -> UUID { .version4(high: host.entropy.next(), low: host.entropy.next()) }
@@ -53,7 +53,7 @@ package struct BackupContext: Sendable {
         return current
     }
 
-    /// Changes the metadata. Even without a change, the result is proved to be the newest value.
+    /// Changes the metadata. Even if nothing changes, the result is confirmed to be the latest version.
     @discardableResult
     func change(_ body: @Sendable (inout ClusterMetadata) throws -> Void) async throws -> ClusterMetadata {
         try await metadata.change(timeout: BackupContext.metadataTimeout, provesNoChange: true, provesRefusal: true) {
@@ -68,21 +68,21 @@ package struct BackupContext: Sendable {
         }
     }
 
-    /// The members that are up, ascending.
+    /// Returns the live members in ascending order.
     func liveMembers(in metadata: ClusterMetadata) -> [NodeID] {
         metadata.members.filter { $0.state != .left && liveness.isAlive($0.id) }.map(\.id)
     }
 
-    /// Whether this is the node that starts scheduled backups. One that is still joining may not be ready for it.
+    /// Whether this node starts the scheduled backups. Joining nodes are excluded, since they may not be ready.
     func runsSchedules(in metadata: ClusterMetadata) -> Bool {
         liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
     }
 
-    /// What operators call a node.
+    /// Returns a node's display name.
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }
 
-    /// Maps items, at most `width` at once, spread over the loops. Cancellation is passed on, and no item is begun after
-    /// an error.
+    /// Maps items with at most `width` running concurrently, spread over the loops. Cancellation is propagated, and no
+    /// item is started after an error.
     func map<Item: Sendable, Value: Sendable>(
         _ items: [Item], width: Int, _ body: @escaping @Sendable (Item) async throws -> Value
     ) async throws -> [Value] {

@@ -3,10 +3,10 @@ import Cluster
 package import DataModel
 import Environment
 
-/// Why a backup command or job cannot go on.
+/// Why a backup command or job cannot continue.
 package struct BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     package enum Kind: String, Sendable {
-        /// Another attempt cannot help until the request or the configuration is changed.
+        /// Retrying cannot help until the request or the configuration changes.
         case invalid
         /// Another attempt may succeed.
         case unavailable

@@ -5,7 +5,7 @@ import Environment
 package import Primitives
 import Synchronization
 
-/// Backup and restore on one node: what statements and admin routes call. Safe to use from any loop.
+/// The entry point for backup and restore on one node, used by statements and admin routes. Safe to use from any loop.
 ///
 ///     request ─▶ job in the metadata log ─▶ its driver (JobRun) ─▶ a task on each node (NodeTasks) ─▶ destination
 ///
@@ -19,7 +19,7 @@ package final class BackupService: Sendable {
 
     private static let maximumScheduleCount: Int = 100
 
-    /// - Parameter directory: that of the node's metadata.
+    /// - Parameter directory: the node's metadata directory.
     package init(_ context: BackupContext, directory: String) {
         self.archiver = Archiver(context, directory: directory)
         self.context = context
@@ -56,7 +56,7 @@ package final class BackupService: Sendable {
         rounds.withLock { $0 = work }
     }
 
-    /// Leaves this node's jobs to other nodes, or to its next start.
+    /// Leaves this node's jobs to be resumed by other nodes, or after its restart.
     package func stop() async {
         let work: (any BackgroundWork)? = rounds.withLock { $0.take() }
         work?.cancel()
@@ -94,7 +94,7 @@ package final class BackupService: Sendable {
         return job
     }
 
-    /// The recent jobs and then the open ones.
+    /// Returns the recently finished jobs, followed by the open ones.
     package func jobs() throws -> [BackupJob] {
         let metadata: ClusterMetadata = try context.current()
         return try metadata.endedJobs() + metadata.openJobs()
@@ -103,9 +103,10 @@ package final class BackupService: Sendable {
     /// The jobs as clients see them: a restore has not succeeded until all live nodes serve its tables.
     package func listedJobs() async throws -> [BackupJob] { try await visibility.listed(jobs()) }
 
-    /// Returns once a job has ended, in any state, and this node acts by its result; after a restore, all live nodes do.
+    /// Returns once a job has finished in any state and this node has applied the result; for a restore, once all live
+    /// nodes have.
     ///
-    /// - Parameter check: called several times a second. What it throws ends the wait, and not the job.
+    /// - Parameter check: called several times a second. An error from it ends the wait, but not the job.
     package func wait(for id: UUID, check: () async throws -> Void = {}) async throws -> BackupJob {
         while true {
             var job: BackupJob = try self.job(id)
@@ -164,26 +165,26 @@ package final class BackupService: Sendable {
         return listing
     }
 
-    /// Whether a backup of this cluster has the scope CLUSTER, or one that cannot be read. It may still be under way.
+    /// Whether a backup of this cluster, possibly still running, has the scope CLUSTER or a scope that cannot be read.
     package func mayBeClusterBackup(_ id: UUID, in destination: BackupURL) async throws -> Bool {
-        // The newest metadata comes first, so that a backup cannot end unseen between the two reads.
+        // Read the latest metadata first, so that a backup cannot finish unseen between the two reads.
         let metadata: ClusterMetadata = try await context.change { _ in }
         if let request = try metadata.job(id)?.request, request.kind == .backup { return request.scope == .cluster }
         let listing: BackupListing = try await context.destinations.open(destination)
             .listing(in: BackupLayout(cluster: metadata.clusterID).manifests, of: id)
         if let manifest = listing.backups.first { return manifest.scope == .cluster }
-        // A missing manifest may only be unmounted.
+        // A manifest may be missing only because its directory is unmounted.
         return !listing.unreadable.isEmpty || !metadata.discardedBackups.contains(id)
     }
 
-    /// How far this node is with each continuous schedule.
+    /// Returns this node's progress with each continuous schedule.
     package func archiveStatuses() async -> [ArchiveStatus] { await archiver.statuses() }
 
     // MARK: Schedules
 
     package func schedules() throws -> [BackupSchedule] { try context.current().schedules() }
 
-    /// Its first backup starts at once.
+    /// Creates a schedule. Its first backup starts immediately.
     package func create(_ wanted: BackupSchedule, ifNotExists: Bool) async throws {
         try wanted.validate()
         try context.destinations.require(wanted.destination)
@@ -204,9 +205,9 @@ package final class BackupService: Sendable {
         }
     }
 
-    /// Its backups stay, and no longer expire.
+    /// Drops a schedule. Its backups are kept, and no longer expire.
     ///
-    /// - Parameter authorize: may refuse the schedule that has the name when the change is decided.
+    /// - Parameter authorize: may reject the schedule that has the name at the time the change commits.
     package func dropSchedule(
         _ name: String, ifExists: Bool, authorize: @Sendable (BackupSchedule) throws -> Void = { _ in }
     ) async throws {

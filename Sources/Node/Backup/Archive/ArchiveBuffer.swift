@@ -4,23 +4,23 @@ import Primitives
 import Storage
 import Synchronization
 
-/// The changes of one schedule's tables that wait for their upload. Safe to use from any loop.
+/// Buffers the changes to one schedule's tables until they are uploaded. Safe to use from any loop.
 ///
-/// Each shard has its own lane, whose lock is contended only when the buffer is drained. A write never waits for room: a
-/// lane that finds none drops everything until it is next drained, and says since when.
+/// Each shard has its own lane, whose lock is contended only when the buffer is drained. A write never waits for space:
+/// a lane that finds the buffer full drops everything until the next drain, and records when the loss started.
 final class ArchiveBuffer: Sendable {
     struct Batch {
         var blocks: [[UInt8]] = []
         var events: [ArchiveEvent] = []
         /// The time of the first change that was dropped; `.max` if none was.
         var lostFrom: Int64 = .max
-        /// No change has a later time.
+        /// An upper bound on the times of the changes.
         var latest: Int64 = 0
     }
 
     private struct State: ~Copyable {
         var tables: Set<UUID> = []
-        /// The last answer of `tables`, which saves hashing an ID for each write.
+        /// Caches the last lookup in `tables`, which saves hashing an ID for each write.
         var lastTable: UUID?
         var isLastTableArchived: Bool = false
         var records: ByteWriter = ByteWriter()
@@ -32,7 +32,7 @@ final class ArchiveBuffer: Sendable {
         let state: Mutex<State> = Mutex(State())
     }
 
-    /// Rung when an upload should not wait for its time.
+    /// Signaled when an upload should start ahead of its timer.
     let due: AsyncSignal = AsyncSignal()
     private let lanes: [Lane]
     private let clock: DataClock
@@ -97,8 +97,8 @@ final class ArchiveBuffer: Sendable {
         if isArchived { due.ring() }
     }
 
-    /// Takes all changes. Those that follow get later times than `microseconds`. The blocks count against the limit until
-    /// they are released.
+    /// Removes and returns all changes. Later changes get times after `microseconds`. The blocks count against the
+    /// limit until they are released.
     func drain(through microseconds: Int64) -> Batch {
         var all: Batch = Batch()
         for lane in lanes {

@@ -3,7 +3,7 @@ import Environment
 
 /// The times for which the archive has all writes of each node. A pure value.
 struct ArchiveCoverage {
-    /// Logs of one node that continue each other.
+    /// A sequence of contiguous logs of one node.
     struct Chain {
         let first: ArchiveLog
         var end: Int64
@@ -11,18 +11,18 @@ struct ArchiveCoverage {
         var span: Range<Int64> { (first.keys.start + 1)..<(max(end, first.keys.start) + 1) }
     }
 
-    /// Times whose segments cannot be read.
+    /// A time span whose segments cannot be read.
     struct Hole {
         let node: NodeID
         let span: Range<Int64>
     }
 
-    /// Ascending by their start.
+    /// Sorted by start time.
     private(set) var chains: [NodeID: [Chain]] = [:]
     private var spans: [NodeID: [Range<Int64>]] = [:]
 
-    /// A node counts only some time after a gap. Otherwise one write could fall into the end of one replica's gap and into
-    /// the start of another's.
+    /// A node counts again only some time after a gap. Otherwise one write could fall into the end of one replica's gap
+    /// and the start of another's.
     init(_ logs: [ArchiveLog], base: BackupManifest?, holes: [Hole] = []) {
         for log in logs.sorted(by: { $0.keys.start < $1.keys.start }) {
             var known: [Chain] = chains[log.keys.node] ?? []
@@ -62,7 +62,7 @@ struct ArchiveCoverage {
 
     private static func start(of log: ArchiveLog, _ base: BackupManifest?) -> Int64 {
         if log.origin == .joined { return log.keys.start }
-        // The node began to archive before it captured its part of the backup, which has everything earlier. A backup
+        // The node started archiving before it captured its part of the backup, which has everything earlier. A backup
         // without parts had no tables, so there is nothing earlier.
         if log.origin == .scheduled, let base, log.versions.first?.epoch ?? .max <= base.epoch,
             base.parts.isEmpty || base.parts.contains(where: { $0.node == log.keys.node })
@@ -77,7 +77,7 @@ struct ArchiveCoverage {
 
     func nodes(at time: Int64) -> Set<NodeID> { Set(spans.filter { $0.value.contains { $0.contains(time) } }.keys) }
 
-    /// Why a node does not count at a time.
+    /// Explains why a node does not cover a time.
     func reason(_ node: NodeID, at time: Int64) -> String {
         guard let known = chains[node], let last = known.last else { return "node \(node) has archived nothing" }
         let name: String = "node \(last.first.address)"

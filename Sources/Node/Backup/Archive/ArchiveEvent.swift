@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// A change of one shard of a table that is not a mutation.
+/// A change to one shard of a table that is not a mutation.
 struct ArchiveEvent {
     enum Kind: String {
         case truncation

@@ -16,15 +16,15 @@ struct ArchiveExpiry {
         index = try await ArchiveIndex(repository, below: [cluster])
     }
 
-    /// - Parameter schedules: read after this value was made, or a new schedule would count as dropped.
+    /// - Parameter schedules: must be read after this value was created, or a new schedule would count as dropped.
     func unused(by backups: [BackupManifest], _ schedules: [BackupSchedule]) -> [StoredObject] {
         var needed: Set<UUID> = Set(schedules.map(\.archiveID))
-        // Logs that are not listed may only be unmounted.
+        // A log may be missing from the listing only because its directory is unmounted.
         for backup in backups {
             guard let name = backup.schedule, let created = backup.scheduleCreatedMicroseconds else { continue }
             needed.insert(BackupSchedule.archiveID(name, created: created, backup.scope, url))
         }
-        // A backup of release 1.10 does not identify its archive, so it may need any whose logs are not listed.
+        // A backup written by release 1.10 does not identify its archive, so it may need any whose logs are not listed.
         if backups.contains(where: { $0.schedule != nil && $0.scheduleCreatedMicroseconds == nil }) {
             let all: Set<UUID> = Set(objects.compactMap { ArchiveKeys($0.key)?.archive })
             needed.formUnion(all.subtracting(index.histories.map(\.id)))

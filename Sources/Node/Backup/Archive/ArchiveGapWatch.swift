@@ -6,7 +6,7 @@ import Primitives
 /// Brings a schedule's next backup forward when its archive has had a gap, since no later time can be restored without one.
 struct ArchiveGapWatch {
     private let context: BackupContext
-    /// For each archive, the rounds that are left until it may cause another backup.
+    /// For each archive, the number of rounds until it may trigger another backup.
     private var pauses: [UUID: Int64] = [:]
     private var failing: Set<UUID> = []
     /// For each archive, the newest backup as of the schedule's last success and the last expiry.
@@ -65,7 +65,7 @@ struct ArchiveGapWatch {
             metadata: ["schedule": "\(seen.name)", "reason": "\(reason)"])
     }
 
-    /// Why a new backup is needed; nil if none is, or if it would not help yet.
+    /// Returns why a new backup is needed; nil if none is, or if it would not help yet.
     private mutating func gap(of schedule: BackupSchedule, _ metadata: ClusterMetadata) async throws -> String? {
         let (id, now): (UUID, Int64) = (schedule.archiveID, context.now)
         let repository: BackupRepository = try await context.destinations.open(schedule.destination)

@@ -1,22 +1,22 @@
 import Cluster
 import Primitives
 
-/// Decides which times the archive of one schedule can restore. A pure value; times are in microseconds since 1970.
+/// Decides which times the archive of one schedule can restore. A pure value; times are Unix microseconds.
 struct ArchiveHistory {
-    /// The first time that cannot be restored from a base backup, nor can any later one.
+    /// The first time that cannot be restored from a base backup. No later time can be either.
     struct Gap {
         let from: Int64
         let reason: String
-        /// Whether the archive goes on after it, so that a new base backup helps and waiting does not.
+        /// Whether the archive continues after the gap, so that a new base backup helps and waiting does not.
         let isFinal: Bool
     }
 
     /// Never empty.
     let logs: [ArchiveLog]
-    /// Ascending by time and by epoch. Each counts from when the first node acted by it.
+    /// Ascending by time and by epoch. Each takes effect when the first node applied it.
     let versions: [ArchiveLog.Version]
     let truncations: [ArchivedTruncation]
-    /// By digest; without those that cannot be read.
+    /// By digest. Unreadable placements are omitted.
     var placements: [UUID: ArchivePlacement] = [:]
 
     init(_ logs: [ArchiveLog]) {
@@ -36,10 +36,10 @@ struct ArchiveHistory {
     var schedule: String { logs[0].schedule }
     var scope: BackupScope { logs[0].scope }
 
-    /// A node that is further behind than this is not just about to upload.
+    /// The maximum lag of a node that is uploading normally.
     var patienceMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveLog.clockToleranceMicroseconds }
 
-    /// The start of the schedule's oldest backup. The archive expires up to there.
+    /// Returns the start of the schedule's oldest backup. The archive before it can expire.
     func horizon(among backups: [BackupManifest]) -> Int64? {
         let created: Int64? = logs.compactMap(\.scheduleCreatedMicroseconds).first
         return backups.filter { $0.clusterID == cluster && $0.belongs(to: schedule, scope, created: created) }
@@ -60,13 +60,13 @@ struct ArchiveHistory {
 
     func placement(at time: Int64) -> ArchivePlacement? { version(at: time).flatMap { placements[$0.placement] } }
 
-    /// Whether a node was archiving shortly before a time and has not reached it.
+    /// Whether some node was archiving shortly before `time` and has not uploaded up to it yet.
     func awaitsUpload(of time: Int64) -> Bool {
         Dictionary(logs.map { ($0.keys.node, $0.end) }, uniquingKeysWith: max).values
             .contains { $0 < time && $0 >= time - patienceMicroseconds }
     }
 
-    /// Whether a backup that is taken at a time would be followed by a continuous archive, as far as is known.
+    /// Whether a backup taken at `now` would be followed by a continuous archive, as far as is known.
     func isRunning(at now: Int64) -> Bool {
         fault(at: now - patienceMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
     }
@@ -87,7 +87,7 @@ struct ArchiveHistory {
         return first
     }
 
-    /// Why a QUORUM write of a time may be missing; nil if none can be.
+    /// Returns why a QUORUM write made at `time` may be missing; nil if none can be.
     private func fault(at time: Int64, in wanted: BackupScope, _ coverage: ArchiveCoverage) -> String? {
         guard let placement = placement(at: time) else { return "the archived replica placement is missing or corrupt" }
         let covered: Set<NodeID> = coverage.nodes(at: time)
@@ -98,7 +98,7 @@ struct ArchiveHistory {
         return covered.isEmpty ? "no node was archiving" : nil
     }
 
-    /// The changes of data that neither the backup nor the archived mutations are known to have.
+    /// Returns the data changes that may be in neither the backup nor the archived mutations.
     private func bypasses(after base: BackupManifest, in wanted: BackupScope) -> [Gap] {
         var gaps: [Gap] = []
         func add(_ table: BackupScope, at time: Int64, _ reason: String) {

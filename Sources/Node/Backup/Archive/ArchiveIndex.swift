@@ -3,15 +3,15 @@ import Cluster
 import Environment
 import Primitives
 
-/// The logs of a destination. Reading them takes one request for each node and day, however many segments there are.
+/// The archive logs of a destination. Reading them takes one request per node and day, however many segments exist.
 struct ArchiveIndex {
     private(set) var histories: [ArchiveHistory] = []
-    /// The logs that are corrupt. They count as gaps.
+    /// The corrupt logs, which count as gaps.
     private(set) var unreadable: [(key: String, reason: String)] = []
 
     /// - Parameters:
-    ///   - path: nothing, a cluster, or a cluster and an archive.
-    ///   - since: leaves out logs that another one followed before this time.
+    ///   - path: empty, a cluster ID, or a cluster ID and an archive ID.
+    ///   - since: omits the logs whose successor started before this time.
     init(_ repository: BackupRepository, below path: [UUID] = [], since: Int64 = .min) async throws {
         let folder: String = ArchiveKeys.logs + path.map { "\($0)/" }.joined()
         let listed: [(keys: ArchiveKeys, object: StoredObject)] = try await repository.list(folder).compactMap {
@@ -41,14 +41,14 @@ struct ArchiveIndex {
             var seen: Set<UUID> = []
             for digest in history.versions.map(\.placement) where seen.insert(digest).inserted {
                 guard let bytes = try await ArchiveIndex.definition(digest, of: own, in: repository) else { continue }
-                // Without it, its times are a gap, which names the cause.
+                // If the placement cannot be decoded, its times are reported as a gap with that cause.
                 history.placements[digest] = try? ArchivePlacement(bytes: bytes)
             }
             histories.append(history)
         }
     }
 
-    /// A catalog or a placement, from the first log that has an intact copy; nil if none has.
+    /// Reads a catalog or placement from the first log that has an intact copy; nil if none has.
     static func definition(_ digest: UUID, of logs: [ArchiveLog], in repository: BackupRepository) async throws
         -> [UInt8]?
     {

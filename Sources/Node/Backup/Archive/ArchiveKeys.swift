@@ -2,7 +2,7 @@ import Administration
 import Cluster
 import Primitives
 
-/// The keys of one node's log and its objects (docs/formats/archive.md).
+/// The object keys of one node's archive log and its data (docs/formats/archive.md).
 struct ArchiveKeys: Hashable, Sendable {
     let cluster: UUID
     let archive: UUID
@@ -24,7 +24,7 @@ struct ArchiveKeys: Hashable, Sendable {
 
     static func digest(_ bytes: [UInt8]) -> UUID { .named(digest: MD5.digest(bytes)) }
 
-    /// The times that a segment covers; nil for another key.
+    /// Returns the times that a segment covers; nil if the key is not a segment's.
     static func span(ofSegment key: String) -> Range<Int64>? {
         guard key.hasSuffix(".segment"), let name = key.dropLast(".segment".count).split(separator: "/").last else {
             return nil
@@ -37,7 +37,7 @@ struct ArchiveKeys: Hashable, Sendable {
 }
 
 extension ArchiveKeys {
-    /// The log that an object belongs to; nil for an object that somebody else has stored.
+    /// Identifies the log that an object belongs to; nil for a foreign object.
     init?(_ key: String) {
         let parts: [Substring] = key.split { "/_.".contains($0) }
         guard parts.count >= 8, let start = ArchiveKeys.time(parts[5]) else { return nil }
@@ -51,7 +51,7 @@ extension ArchiveKeys {
 }
 
 extension BackupSchedule {
-    /// Differs from that of every former schedule with its name.
+    /// Differs from the ID of every earlier schedule with the same name.
     var archiveID: UUID { BackupSchedule.archiveID(name, created: createdMicroseconds, scope, destination) }
 
     static func archiveID(_ name: String, created: Int64, _ scope: BackupScope, _ destination: BackupURL) -> UUID {

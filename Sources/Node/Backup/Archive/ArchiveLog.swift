@@ -2,10 +2,10 @@ import Administration
 import DataModel
 import Primitives
 
-/// States that the destination has everything that one node applied in a span of time. The node replaces it after each upload,
-/// and also while it is idle. Times are in microseconds since 1970.
+/// Records that the destination has everything that one node applied in a time span. The node rewrites it after each
+/// upload, and also while idle. Times are microseconds since the Unix epoch.
 struct ArchiveLog {
-    /// What came before a log.
+    /// What preceded a log.
     enum Origin: String {
         /// Another log, which ends where this one starts.
         case continued
@@ -18,7 +18,7 @@ struct ArchiveLog {
         case clock
     }
 
-    /// The metadata that the node acted by from a time on.
+    /// The metadata that the node applied from a given time.
     struct Version {
         var microseconds: Int64
         let epoch: Int
@@ -29,23 +29,23 @@ struct ArchiveLog {
 
     let keys: ArchiveKeys
     let schedule: String
-    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    /// Distinguishes the schedule from others with the same name. Absent in data written by release 1.10.
     let scheduleCreatedMicroseconds: Int64?
     let scope: BackupScope
     let intervalMicroseconds: Int64
     let address: String
     let origin: Origin
     var end: Int64
-    /// Its segments follow each other from its start up to this time.
+    /// The log's segments are contiguous from its start up to this time.
     var segmentsEnd: Int64
     var versions: [Version] = []
     var events: [ArchiveEvent] = []
 
-    /// How far clocks may differ, or be set, without a gap.
+    /// How far clocks may differ, or be stepped, without causing a gap.
     static let clockToleranceMicroseconds: Int64 = 1_000_000
-    /// How far apart the replicas that acknowledge a write apply it: the longest default write timeout.
+    /// How far apart in time the acknowledging replicas may apply a write: the longest default write timeout.
     static let writeSpreadMicroseconds: Int64 = 5_000_000
-    /// How much of the archive from before its base backup a restore may look at.
+    /// How much of the archive before its base backup a restore may read.
     static let leadMicroseconds: Int64 = 2 * BackupPlan.truncationMicroseconds
 
     private static let longestMicroseconds: Int64 = 86_400_000_000
@@ -56,7 +56,7 @@ struct ArchiveLog {
             || versions.count + events.count >= ArchiveLog.maximumEntryCount
     }
 
-    /// A time as AS OF accepts it, rounded down.
+    /// Formats a time as AS OF accepts it, rounded down.
     static func text(_ microseconds: Int64) -> String { TimestampText.text(microseconds / 1_000, separator: " ") }
 }
 

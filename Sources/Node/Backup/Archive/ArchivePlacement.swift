@@ -4,7 +4,7 @@ import Coordination
 import DataModel
 import Primitives
 
-/// Whose logs it takes to have every QUORUM write, and which tables did not begin empty.
+/// Records which nodes' logs are needed to cover every QUORUM write, and which tables did not start out empty.
 struct ArchivePlacement {
     /// The replicas of some token ranges.
     struct Group: Hashable {
@@ -24,7 +24,7 @@ struct ArchivePlacement {
         let name: BackupScope
     }
 
-    /// Those that have tables.
+    /// Only keyspaces that have tables.
     let keyspaces: [Keyspace]
     let restored: [RestoredTable]
 

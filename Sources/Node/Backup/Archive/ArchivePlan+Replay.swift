@@ -14,11 +14,11 @@ extension ArchivePlan {
 
     private typealias Loss = (hole: ArchiveCoverage.Hole, problem: String)
 
-    /// Hands over the archived mutations of some tables within token ranges, with their original table IDs. Each comes once
-    /// for each replica that applied it.
+    /// Passes the archived mutations of some tables and token ranges to `apply`, with their original table IDs. Each
+    /// mutation is passed once per replica that applied it.
     ///
-    /// - Returns: a warning for each segment that is missing or corrupt.
-    /// - Throws: if the other replicas do not make up for these.
+    /// - Returns: a warning for each missing or corrupt segment.
+    /// - Throws: if the other replicas do not cover those segments.
     @discardableResult
     func replay(
         _ repository: BackupRepository, tables wanted: [UUID: TokenRanges], _ apply: ([[UInt8]]) async throws -> Void
@@ -90,7 +90,7 @@ extension ArchivePlan {
         guard !losses.isEmpty, let keys = sources.first?.keys else { return }
         let manifest: BackupManifest = try await repository.manifest(base)
         if let history = try await ArchiveIndex(repository, below: [keys.cluster, keys.archive]).histories.first {
-            // What has been uploaded since the plan was made has not been replayed.
+            // Anything uploaded since the plan was made has not been replayed.
             let unread: [ArchiveCoverage.Hole] = history.logs.compactMap { log in
                 let end: Int64 = sources.first { $0.keys == log.keys }?.end ?? log.keys.start
                 guard end < log.end, log.end >= times.lowerBound else { return nil }

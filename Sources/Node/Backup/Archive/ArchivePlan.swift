@@ -4,7 +4,7 @@ import DataModel
 import Environment
 import Primitives
 
-/// What a point-in-time restore reads. It fixes how far each log counts, so all nodes replay the same mutations.
+/// The inputs of a point-in-time restore. It fixes how far each log is read, so all nodes replay the same mutations.
 struct ArchivePlan: Sendable {
     /// A log as it was when the plan was made.
     struct Source {
@@ -16,11 +16,11 @@ struct ArchivePlan: Sendable {
     struct Table {
         let id: UUID
         let usesBase: Bool
-        /// Those of its last truncation.
+        /// The cutoffs of the table's last truncation.
         let cutoffs: [ArchivedTruncation.Cutoff]
     }
 
-    /// The backup that it starts from.
+    /// The ID of the base backup.
     let base: UUID
     /// The schema and the access rules as of the time, limited to the scope.
     let catalog: BackupCatalog
@@ -30,7 +30,7 @@ struct ArchivePlan: Sendable {
     let sources: [Source]
     let tables: [Table]
 
-    /// How long a time of the last moments is waited for.
+    /// How long to wait for the archive to reach a very recent time.
     private static let maximumWaitSeconds: Int = 120
 
     /// False if the table was created, recreated or truncated after the base backup.
@@ -78,7 +78,7 @@ struct ArchivePlan: Sendable {
             "\(refusal): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)")
     }
 
-    /// Reads the logs once all running nodes have archived a time, or should have.
+    /// Reads the logs once all running nodes have archived up to `time`, or should have.
     private static func index(
         of cluster: UUID, reaching time: Int64, _ scope: BackupScope, _ repository: BackupRepository
     ) async throws -> ArchiveIndex {

@@ -43,7 +43,7 @@ struct ArchiveSegment {
         return block.array()
     }
 
-    /// Takes the blocks away one by one, so that they are not in memory twice.
+    /// Consumes the blocks one by one, so that they are not in memory twice.
     static func encode(_ blocks: inout [[UInt8]], key: String) async -> [UInt8] {
         var bytes: [UInt8] = header
         bytes.reserveCapacity(blocks.reduce(header.count + 4) { $0 + $1.count })
@@ -57,7 +57,7 @@ struct ArchiveSegment {
         return bytes
     }
 
-    /// The key states the span of time, so the checksum covers it too.
+    /// The key encodes the time span, so the checksum covers it too.
     private static func checksum(_ bytes: [UInt8], key: String) async -> [UInt8] {
         let seed: UInt32 = await BackupRepository.checksum(Array(key.utf8))
         let checksum: UInt32 = await BackupRepository.checksum(bytes, seed: seed)
@@ -79,7 +79,7 @@ struct ArchiveSegment {
         }
     }
 
-    /// The records of the next block; nil at the end.
+    /// Returns the records of the next block, or nil at the end.
     mutating func nextBlock() throws(DecodingError) -> [Record]? {
         let bytes: [UInt8] = self.bytes
         var reader: ByteReader = ByteReader(bytes.span.bytes)

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// Times that AS OF can restore, or a gap between them.
+/// A time span that AS OF can restore, or a gap between such spans.
 package struct ArchiveSpan: Sendable, Equatable {
     package let clusterID: UUID
     package let schedule: String
@@ -14,7 +14,7 @@ package struct ArchiveSpan: Sendable, Equatable {
 }
 
 extension ArchiveIndex {
-    /// Ascending for each schedule.
+    /// Returns the spans in ascending order for each schedule.
     func spans(among backups: [BackupManifest], now: Int64) -> [ArchiveSpan] {
         histories.flatMap { $0.spans(among: backups, now: now) }
     }

@@ -20,7 +20,7 @@ final class ArchiveTap: ShardObserver {
 
     func truncated(_ table: TableStore) {
         let stamp: Int64 = truncations.begun(table.id)
-        // Otherwise the source of a stream has passed its truncation on, and records it itself.
+        // Otherwise the truncation was passed on by the source of a stream, which records it itself.
         if stamp > truncations.finished(table.id) { note(.truncation, table, stamp: stamp) }
     }
 

@@ -9,7 +9,7 @@ import Storage
 
 /// Uploads this node's part of one schedule's archive.
 ///
-///     ArchiveBuffer ─▶ segment and definitions ─▶ the log, which makes them count
+///     ArchiveBuffer ─▶ segment and definitions ─▶ the archive log, which commits them
 ///
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 final class ArchiveWriter: @unchecked Sendable {
@@ -28,16 +28,16 @@ final class ArchiveWriter: @unchecked Sendable {
     private var log: ArchiveLog?
     /// The origin of the next log.
     private var origin: ArchiveLog.Origin
-    /// Up to when the buffer has been drained.
+    /// The time up to which the buffer has been drained.
     private var drained: Int64
-    /// Both clocks at the last drain.
+    /// The wall and monotonic clock readings at the last drain.
     private var reading: (microseconds: Int64, nanoseconds: UInt64)
-    /// The version at the last drain, and those since.
+    /// The version at the last drain, and all later ones.
     private var definitions: [Definitions] = []
     private var definitionsLostFrom: Int64 = .max
-    /// Why the present metadata cannot be archived.
+    /// Why the current metadata cannot be archived.
     private var metadataFault: String?
-    /// The definitions that the present log's folder has.
+    /// The definitions already stored in the current log's folder.
     private var stored: Set<UUID> = []
     private var archivedNanoseconds: UInt64
     /// When changes were last dropped.
@@ -98,7 +98,7 @@ final class ArchiveWriter: @unchecked Sendable {
         buffer.due.ring()
     }
 
-    /// Begins to upload, once all shards write to the buffer.
+    /// Starts uploading. Called once all shards write to the buffer.
     func start() {
         if origin != .continued { drained = context.now }
         let loop: any Loop = context.host.loops[0]
@@ -121,9 +121,9 @@ final class ArchiveWriter: @unchecked Sendable {
         }
     }
 
-    /// Waits for the upload of all changes between two times of the monotonic clock, up to `finishTimeout` after the second.
+    /// Waits for the upload of all changes between two monotonic times, until `finishTimeout` after the second.
     ///
-    /// - Returns: false if the destination may lack some.
+    /// - Returns: false if the destination may lack some of them.
     func confirm(from start: UInt64, through end: UInt64) async throws(CancellationError) -> Bool {
         let time: any TimeSource = context.host.time
         while gapNanoseconds < start {
@@ -135,7 +135,7 @@ final class ArchiveWriter: @unchecked Sendable {
         return false
     }
 
-    /// Has the rest uploaded, within a limited time.
+    /// Starts the final upload, which is cancelled after `finishTimeout`.
     func finish() {
         guard !isFinishing, let work else { return }
         isFinishing = true
@@ -176,7 +176,7 @@ final class ArchiveWriter: @unchecked Sendable {
         (archivedNanoseconds, failure) = (nanoseconds, nil)
     }
 
-    /// Why the times since the last drain cannot be trusted. NTP slews a clock by less than one part in a thousand.
+    /// Returns why the times since the last drain cannot be trusted. NTP slews a clock by less than 0.1%.
     private func clockFault(_ now: Int64, _ nanoseconds: UInt64) -> String? {
         let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
         let step: Int64 = abs(now - reading.microseconds - elapsed)
@@ -222,7 +222,7 @@ final class ArchiveWriter: @unchecked Sendable {
             address: context.name(of: context.local), origin: origin, end: start, segmentsEnd: start)
     }
 
-    /// Repeats an upload until it succeeds or is cancelled.
+    /// Retries an upload until it succeeds or is cancelled.
     private func persist(_ body: (BackupRepository) async throws -> Void) async throws(CancellationError) {
         while true {
             do {

@@ -4,9 +4,9 @@ import DataModel
 import Primitives
 import Storage
 
-/// One TRUNCATE, which each shard of each node carried out at its own time. A pure value.
+/// One TRUNCATE, which each shard of each node executed at a different time. A pure value.
 struct ArchivedTruncation {
-    /// A node's mutations of some tokens from before a time were removed.
+    /// The time before which a node's mutations of some tokens were removed.
     struct Cutoff {
         let node: NodeID
         let tokens: ClosedRange<Token>
@@ -37,7 +37,7 @@ struct ArchivedTruncation {
         return found.sorted { ($0.value.stamp, $0.key) < ($1.value.stamp, $1.key) }.map(\.value)
     }
 
-    /// Whether it may have been acknowledged by a time. It was not if a replica is known to have had its rows still.
+    /// Whether it may have been acknowledged by `time`. It was not if a replica is known to still have had its rows.
     func isComplete(at time: Int64, replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> Bool {
         guard last <= time else { return false }
         return replicas.allSatisfy { node in
@@ -48,7 +48,8 @@ struct ArchivedTruncation {
         }
     }
 
-    /// For all tokens of all nodes. Where a node's record fell into a gap, all that it archived before the gap is older.
+    /// Returns cutoffs for all tokens of all nodes. If a node's record fell into a gap, all it archived before the gap
+    /// is older.
     func cutoffs(replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> [Cutoff] {
         coverage.chains.keys.sorted().flatMap { (node: NodeID) -> [Cutoff] in
             let own: [Cutoff] = recorded.filter { $0.node == node }
@@ -65,7 +66,7 @@ struct ArchivedTruncation {
         }
     }
 
-    /// The logs that a node was writing when the truncation began.
+    /// Returns the chain of logs that a node was writing when the truncation started.
     private func chain(of node: NodeID, _ coverage: ArchiveCoverage) -> ArchiveCoverage.Chain? {
         coverage.chains[node]?.first { $0.span.contains(first) }
     }

@@ -6,13 +6,13 @@ import Logging
 import Primitives
 import Storage
 
-/// How far one node is with the archive of a schedule.
+/// One node's progress with the archive of a schedule.
 package struct ArchiveStatus: Sendable, Equatable {
     package let schedule: String
     package let intervalMicroseconds: Int64
     /// The age of the newest time that the node has archived.
     package let lagMicroseconds: Int64
-    /// Why it does not advance; nil while it does.
+    /// Why archiving is stalled; nil if it is not.
     package let failure: String?
 }
 
@@ -24,31 +24,31 @@ package final class Archiver: @unchecked Sendable {
     private let cleanStop: ArchiveStopRecord
     private let gate: SerialGate = SerialGate()
     private var writers: [ArchiveWriter] = []
-    /// Those of dropped schedules, until they have uploaded the rest.
+    /// The writers of dropped schedules, until their final upload is done.
     private var finishing: [ArchiveWriter] = []
     private var followed: ClusterMetadata?
     private var stoppedAt: [UUID: Int64] = [:]
     private var isUploading: Bool = false
     private var isStopped: Bool = false
 
-    /// - Parameter directory: that of the node's metadata.
+    /// - Parameter directory: the node's metadata directory.
     package init(_ context: BackupContext, directory: String) {
         self.context = context
         self.cleanStop = ArchiveStopRecord(disk: context.host.disk, directory: directory)
     }
 
-    /// To be called before `follow`, and before the node accepts writes.
+    /// Must be called before `follow`, and before the node accepts writes.
     package func start() async throws {
         let ends: [UUID: Int64] = try await cleanStop.take(log: context.log)
         await exclusively { self.stoppedAt = ends }
     }
 
-    /// To be called with each value of the metadata, before the node acts by it.
+    /// Must be called with each version of the metadata, before the node applies it.
     package func follow(_ metadata: ClusterMetadata) async {
         await exclusively { await self.apply(metadata) }
     }
 
-    /// To be called once the node has compared its clock with the others: a wrong one would make a log claim the future.
+    /// Must be called after the clock is checked against the peers: a wrong clock would make a log claim the future.
     func beginUploads() async {
         await exclusively { [self] in
             isUploading = true
@@ -60,9 +60,9 @@ package final class Archiver: @unchecked Sendable {
         await context.host.loops[0].value { self.writers.map(\.status) }
     }
 
-    /// Waits until the archives of a table have recorded an import. No other replica would after a crash of this one.
+    /// Waits until a table's archives have recorded an import. If this node crashed, no other replica would record it.
     ///
-    /// - Parameter start: when the import began, on the monotonic clock.
+    /// - Parameter start: when the import started, on the monotonic clock.
     /// - Returns: a warning for each archive that may lack the record.
     package func confirmImport(into table: TableDefinition, since start: UInt64) async throws -> [String] {
         let host: Host = context.host
@@ -80,10 +80,10 @@ package final class Archiver: @unchecked Sendable {
         }.value()
     }
 
-    /// On loop 0.
+    /// Must be read on loop 0.
     var buffers: [ArchiveBuffer] { writers.map(\.buffer) }
 
-    /// Uploads the rest. To be called once the node acknowledges no more writes.
+    /// Uploads the remaining changes. Must be called once the node acknowledges no more writes.
     package func stop() async {
         await exclusively { [self] in
             isStopped = true
@@ -137,7 +137,7 @@ package final class Archiver: @unchecked Sendable {
         return ArchiveWriter(schedule, cluster: metadata.clusterID, origin: origin, start: start, context)
     }
 
-    /// Its buffer is filled until its last drain, since its log claims all writes up to then.
+    /// The writer's buffer keeps being filled until its last drain, since its log claims all writes up to then.
     private func retire(_ writer: ArchiveWriter) {
         writer.finish()
         context.host.background.run("end an archive", on: context.host.loops[0]) { [self] in

@@ -1,5 +1,5 @@
 extension BackupManifest {
-    /// Whether a schedule took this backup, and not a former one with its name.
+    /// Whether this backup was taken by the given schedule, and not by an earlier one with the same name.
     ///
     /// - Parameter created: when the schedule was created, in microseconds; nil matches all schedules with the name.
     func belongs(to name: String, _ scope: BackupScope, created: Int64?) -> Bool {

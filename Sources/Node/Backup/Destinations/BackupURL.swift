@@ -6,7 +6,7 @@ package struct BackupURL: Hashable, Sendable, CustomStringConvertible {
 
     private static let maximumByteCount: Int = 512
 
-    /// Errors do not repeat the text, which may hold credentials.
+    /// Errors do not quote the text, which may contain credentials.
     package init(_ text: String) throws(BackupError) {
         guard text.utf8.count <= BackupURL.maximumByteCount else {
             throw .invalid("A destination is limited to \(BackupURL.maximumByteCount) bytes.")
@@ -16,7 +16,7 @@ package struct BackupURL: Hashable, Sendable, CustomStringConvertible {
                 "A destination cannot contain @, ?, #, %, \\ or control characters. Credentials and options belong in the "
                     + "backup_s3_* settings.")
         }
-        // By bytes: a slash and a combining mark after it are one Character.
+        // Split by bytes: a slash followed by a combining mark is a single Character.
         let parts: [String] = text.utf8.split(separator: 0x2F).dropFirst().map { String(decoding: $0, as: UTF8.self) }
         guard !parts.contains("."), !parts.contains("..") else {
             throw .invalid("The path of a destination cannot have '.' or '..' as a component.")

@@ -1,8 +1,8 @@
 package import Environment
 
-/// Objects as files below a folder that several nodes share, such as an NFS mount. A key is a relative path.
+/// Stores objects as files in a directory that the nodes share, such as an NFS mount. A key is a relative path.
 ///
-/// Folders are created and removed as objects need them. Only the owner can read the files, because backups contain
+/// Subdirectories are created and removed as needed. Only the owner can read the files, because backups contain
 /// password hashes.
 package struct FileObjectStore: ObjectStore {
     /// Ends with `/`.
@@ -67,7 +67,7 @@ package struct FileObjectStore: ObjectStore {
                 try await host.disk.remove(root + key)
                 try await host.disk.syncDirectory(path(folder))
             }
-            // Removal fails at the first folder that is not empty and, with the slash, at a symbolic link.
+            // Removal stops at the first directory that is not empty and, because of the slash, at a symbolic link.
             while !folder.isEmpty, (try? await host.disk.remove(path(folder) + "/")) != nil { folder.removeLast() }
         }
     }
@@ -89,7 +89,7 @@ package struct FileObjectStore: ObjectStore {
         }
     }
 
-    /// Returns nil if another node has removed the file or folder.
+    /// Returns nil if another node has removed the file or directory.
     private static func unlessMissing<Value>(
         _ body: () async throws(DiskError) -> Value
     ) async throws(DiskError) -> Value? {
@@ -112,7 +112,7 @@ package struct FileObjectStore: ObjectStore {
         return names
     }
 
-    /// A folder behind a broken symbolic link is not empty. A listing would omit the backups in it.
+    /// A directory behind a broken symbolic link must not appear empty: the listing would omit the backups in it.
     private func requireNoBrokenLink(in names: [String]) async throws(ObjectStoreError) {
         let broken: String? = try await Self.onDisk { () throws(DiskError) -> String? in
             for index in names.indices {
@@ -151,7 +151,7 @@ package struct FileObjectStore: ObjectStore {
         }
     }
 
-    /// Also removes the temporary files that crashed nodes left, which no caller can see.
+    /// Also removes the temporary files left by crashed nodes, which callers cannot see.
     private func keys(directlyIn folder: String) async throws(DiskError) -> [String] {
         let names: [String]? = try await Self.unlessMissing { () throws(DiskError) in
             try await host.disk.list(root + folder)

@@ -1,7 +1,7 @@
 import Environment
 import Storage
 
-/// Writes an object to `.upload-<seconds>-<random>` in its folder, and renames that file once it is durable.
+/// Writes an object to `.upload-<seconds>-<random>` in its directory, and renames that file once it is durable.
 struct FileObjectUpload: ObjectUpload {
     private static let prefix: String = ".upload-"
     private static let abandonedAfterSeconds: Int64 = 7 * 86_400
@@ -39,7 +39,7 @@ struct FileObjectUpload: ObjectUpload {
                     path: path, folder: folder, temporaryPath: temporaryPath, byteCount: byteCount,
                     file: try await host.disk.open(temporaryPath, .createSecret), disk: host.disk)
             } catch {
-                // A concurrent delete may remove the folder while it is empty.
+                // A concurrent delete may remove the directory while it is empty.
                 attemptCount += 1
                 switch error {
                 case .notFound, .alreadyExists: if attemptCount == creationAttemptLimit { throw error }
@@ -63,7 +63,7 @@ struct FileObjectUpload: ObjectUpload {
         try await FileObjectStore.onDisk { () throws(DiskError) in
             try await file.sync()
             await file.close()
-            // Only now that the folder contains a file can no other node remove and recreate it.
+            // Only now that the directory contains a file is it safe from being removed and recreated by another node.
             try await disk.createDurableDirectory(folder)
             try await disk.rename(temporaryPath, to: path)
             try await disk.syncDirectory(folder)
@@ -72,7 +72,7 @@ struct FileObjectUpload: ObjectUpload {
 
     func abort() async {
         await file.close()
-        // A file that stays is removed by a later listing.
+        // If this fails, a later listing removes the file.
         try? await disk.remove(temporaryPath)
     }
 }

@@ -3,16 +3,16 @@ package import Cluster
 package import DataModel
 package import Primitives
 
-/// A cluster-wide job, as the metadata log keeps it. A backup has the ID of its job.
+/// A cluster-wide job, as stored in the metadata log. A backup has the ID of its job.
 package struct BackupJob {
     package enum State: String, Sendable {
         case queued, running, succeeded, failed, cancelled
     }
 
-    /// What came of a job.
+    /// The result of a job.
     package struct Outcome {
         package var message: String = ""
-        /// The backup that it made or read.
+        /// The backup that the job created or read.
         package var backup: UUID?
         package var byteCount: Int = 0
         package var transferredByteCount: Int = 0
@@ -24,14 +24,14 @@ package struct BackupJob {
     package let id: UUID
     package let request: BackupRequest
     package let createdMicroseconds: Int64
-    /// The node that drives it.
+    /// The node that coordinates the job.
     package var driver: NodeID
-    /// Counts the times that a node has begun to drive it. Only the driver of the last term may change it.
+    /// Incremented each time a node claims the job. Only the driver of the latest term may change it.
     var term: Int = 0
-    /// The epoch in which it was submitted or, later, ended.
+    /// The epoch in which the job was submitted or, later, finished.
     var epoch: UInt64 = 0
     package var state: State = .queued
-    /// What the next driver needs in order to go on.
+    /// The state that the next driver needs in order to resume.
     var checkpoint: JSONValue = .null
     /// Whether it is too late to cancel it.
     var isCommitting: Bool = false
@@ -41,11 +41,11 @@ package struct BackupJob {
     package var hasEnded: Bool { state != .queued && state != .running }
 }
 
-/// How far a job, or a node's task of it, has come.
+/// The progress of a job, or of one node's task.
 package struct BackupProgress {
     package var doneByteCount: Int = 0
     package var totalByteCount: Int = 0
-    /// What it does or waits for.
+    /// What it is doing or waiting for.
     package var note: String = ""
 }
 

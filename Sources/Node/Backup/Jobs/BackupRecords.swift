@@ -3,12 +3,12 @@ import Cluster
 package import DataModel
 import Primitives
 
-/// What the cluster remembers beyond its recent jobs.
+/// Cluster-wide backup state that outlives the list of recent jobs.
 package struct BackupTotals {
     /// When the last successful backup was started.
     package var lastSuccessMicroseconds: Int64?
     package var failedJobCount: Int = 0
-    /// The last expiry that has begun. New objects have it in their keys, so no expiry so far can have chosen them.
+    /// The ID of the latest expiry. New objects have it in their keys, so no expiry so far can have chosen them.
     var generation: UUID = UUID(high: 0, low: 0)
 }
 
@@ -33,13 +33,13 @@ extension ClusterMetadata {
     private static let maximumOpenJobCount: Int = 100
     private static let keptJobCount: Int = 50
     private static let keptWarningCount: Int = 50
-    /// A week of a schedule that keeps failing.
+    /// Enough for a week of a schedule that keeps failing.
     static let keptDiscardedCount: Int = 2_000
 
-    /// In the order in which they were submitted.
+    /// In order of submission.
     func openJobs() throws -> [BackupJob] { try records(in: "job/").sorted { $0.epoch < $1.epoch } }
 
-    /// In the order in which they ended.
+    /// In order of completion.
     func endedJobs() throws -> [BackupJob] { try records(in: "ended/").sorted { $0.epoch < $1.epoch } }
 
     func job(_ id: UUID) throws -> BackupJob? { try record("job/\(id)") ?? record("ended/\(id)") }
@@ -99,31 +99,31 @@ extension ClusterMetadata {
         store(BackupJob(id: id, request: request, createdMicroseconds: now, driver: driver, epoch: epoch))
     }
 
-    /// The job that a queued one has to wait for.
+    /// Returns the job that a queued job has to wait for.
     func obstacle(of job: BackupJob) throws -> BackupJob? {
         guard job.state == .queued else { return nil }
         let others: [BackupJob] = try openJobs().filter { $0.request.destination == job.request.destination }
         let running: [BackupJob] = others.filter { $0.state == .running }
         if let conflict = running.first(where: { $0.request.conflicts(with: job.request) }) { return conflict }
-        // An earlier removal goes first, unless the job would then wait for a long one of another kind.
+        // An earlier expiry goes first, unless this job would then have to wait for a long job of another kind.
         guard job.request.kind != .restore, running.allSatisfy({ $0.request.kind == job.request.kind }) else {
             return nil
         }
         return others.first { $0.request.kind == .expire && $0.epoch < job.epoch }
     }
 
-    /// Begins a new term of a job, unless it has changed since it was seen or has to wait.
+    /// Starts a new term of a job, unless the job has changed since it was read, or has to wait.
     mutating func claim(_ seen: BackupJob, for node: NodeID) throws {
         guard var job = try job(seen.id), !job.hasEnded, job.term == seen.term, try obstacle(of: job) == nil else {
             return
         }
         (job.driver, job.term, job.state) = (node, job.term + 1, .running)
         store(job)
-        // A later term must not bring the generation back: other destinations may have expired objects of it since.
+        // A later term must not restore this generation: other destinations may have expired its objects since.
         if job.request.kind == .expire, job.term == 1 { try changeTotals { $0.generation = seen.id } }
     }
 
-    /// Ends a job. Every job ends here, however it does.
+    /// Finishes a job. Every job finishes here, whatever its outcome.
     mutating func end(_ id: UUID, as state: BackupJob.State, _ outcome: BackupJob.Outcome, now: Int64) throws {
         guard var job = try job(id), !job.hasEnded else { return }
         (job.state, job.outcome, job.endedMicroseconds, job.epoch, job.checkpoint) = (state, outcome, now, epoch, .null)

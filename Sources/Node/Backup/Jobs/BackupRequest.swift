@@ -2,7 +2,7 @@ package import Administration
 package import DataModel
 package import Primitives
 
-/// What a job is to do.
+/// The parameters of a job.
 package struct BackupRequest {
     package enum Kind: String, Sendable {
         case backup, restore, verify
@@ -17,16 +17,16 @@ package struct BackupRequest {
     package var backup: UUID?
     /// The schedule that started the job.
     package var schedule: String?
-    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    /// Distinguishes the schedule from others with the same name. Absent in data written by release 1.10.
     var scheduleCreatedMicroseconds: Int64?
     /// The limit for each node; 0 for none.
     package var bytesPerSecond: Int = 0
-    /// Whether a backup shares the objects that the destination has.
+    /// Whether a backup reuses the objects that the destination already has.
     package var isIncremental: Bool = true
     /// The name to restore under; nil for the original one.
     package var target: BackupScope?
     package var asOfMicroseconds: Int64?
-    /// Whether a restore may replace what exists.
+    /// Whether a restore may replace existing objects.
     package var overwrites: Bool = false
     /// Whether the role that asked for a restore may create and replace functions in its target keyspace.
     package var mayChangeFunctions: Bool = true
@@ -39,8 +39,8 @@ package struct BackupRequest {
         self.scope = scope
     }
 
-    /// Whether two jobs must not run at once. An expiry could remove objects that another job is about to use, and a
-    /// backup that waits for another one can share its objects.
+    /// Whether two jobs must not run concurrently. An expiry could remove objects that another job is about to use, and
+    /// a backup that waits for another one can share its objects.
     func conflicts(with other: BackupRequest) -> Bool {
         destination == other.destination
             && (kind == .expire || other.kind == .expire || (kind == .backup && other.kind == .backup))

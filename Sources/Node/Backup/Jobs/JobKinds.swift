@@ -1,8 +1,8 @@
 import DataModel
 
-/// The code of each kind of job.
+/// Dispatches to the implementation of each kind of job.
 extension BackupRequest.Kind {
-    /// Makes one attempt at a job, on its driver. It ends with `JobRun.succeed`, or throws.
+    /// Makes one attempt at a job, on its driver. It either finishes with `JobRun.succeed` or throws.
     func drive(_ run: JobRun, in repository: BackupRepository) async throws {
         switch self {
         case .backup: try await BackupDriver(run: run, repository: repository).drive()
@@ -12,7 +12,7 @@ extension BackupRequest.Kind {
         }
     }
 
-    /// Does one node's share.
+    /// Runs one node's task.
     func perform(_ task: NodeTask) async throws -> JSONValue {
         switch self {
         case .backup: try await NodeBackup(task).perform()

@@ -21,9 +21,9 @@ final class JobRun: Sendable {
     let request: BackupRequest
     private let state: Mutex<State> = Mutex(State())
 
-    /// The pauses between attempts, in seconds. Together they outlast the restart of a node.
+    /// The delays between attempts, in seconds. Together they outlast the restart of a node.
     private static let pauses: [Int] = [1, 1, 2, 4, 8, 15, 30, 30, 30]
-    /// For how long a node that counts as up may fail to answer.
+    /// How long a node that is considered up may fail to respond.
     private static let silenceNanoseconds: UInt64 = 30_000_000_000
 
     init(_ job: BackupJob, _ context: BackupContext) {
@@ -47,7 +47,7 @@ final class JobRun: Sendable {
 
     func note(_ text: String) { state.withLock { $0.note = text } }
 
-    /// Makes attempts until the job has ended, or the task is cancelled because this node stops or its term is over.
+    /// Retries until the job has finished, or until the task is cancelled because the node stops or the term has ended.
     func drive() async {
         var pauses: ArraySlice<Int> = JobRun.pauses[...]
         while !Task.isCancelled {
@@ -66,7 +66,7 @@ final class JobRun: Sendable {
 
     // MARK: The metadata
 
-    /// Changes the job and the metadata, and proves that this node still drives the job.
+    /// Changes the job and the metadata, and confirms that this node still drives the job.
     ///
     /// - Throws: `CancellationError` if it does not.
     @discardableResult
@@ -86,7 +86,7 @@ final class JobRun: Sendable {
         return job
     }
 
-    /// Ends the job, atomically with another change of the metadata.
+    /// Finishes the job, atomically with another metadata change.
     func succeed(
         _ outcome: BackupJob.Outcome, with body: @Sendable (inout ClusterMetadata) throws -> Void = { _ in }
     ) async throws {
@@ -120,9 +120,9 @@ final class JobRun: Sendable {
 
     // MARK: Tasks
 
-    /// Runs the job's task on some nodes, and waits until it has ended on each or that node is down.
+    /// Runs the job's task on some nodes, and waits until each has finished it or is down.
     ///
-    /// - Parameter input: never null.
+    /// - Parameter input: must not return null.
     /// - Returns: the results in the order of the nodes. Failures name their node.
     func perform(
         on nodes: [NodeID], _ input: (NodeID) -> JSONValue
@@ -149,7 +149,7 @@ final class JobRun: Sendable {
         var pause: Duration = .milliseconds(20)
         while context.liveness.isAlive(node) {
             let body: [UInt8] = request.bytes
-            // A timeout sends the whole input again, so a large one gets time for 2 Mbit/s.
+            // A timeout resends the whole input, so allow enough time to send it at 2 Mbit/s.
             let timeout: Duration = .seconds(5) + .milliseconds(250 * (body.count >> 16))
             do {
                 let status: TaskStatus = try TaskStatus(

@@ -26,7 +26,7 @@ final class JobSupervisor: @unchecked Sendable {
         runs.last { $0.run.id == id }?.run.progress ?? BackupProgress(note: obstacle ?? "starting")
     }
 
-    /// Does what the present metadata asks of this node.
+    /// Does the work that the current metadata assigns to this node.
     func round() async {
         guard context.metadata.current?.backupRecords.isEmpty == false else { return }
         await gate.enter()

@@ -6,7 +6,7 @@ import Environment
 import Primitives
 import Synchronization
 
-/// One node's work for a job. It may be run again from its start, and is cancelled when its job ends or changes drivers.
+/// One node's work for a job. It may be rerun from the start, and is cancelled when its job ends or changes drivers.
 struct NodeTask: Sendable {
     let context: BackupContext
     let job: BackupJob
@@ -24,11 +24,11 @@ struct NodeTask: Sendable {
     }
 }
 
-/// Starts a task, or asks how far it is.
+/// Starts a task, or polls its progress.
 struct TaskRequest {
     let job: UUID
     let term: Int
-    /// Counts the tasks of a term.
+    /// The sequence number of the task within its term.
     let serial: Int
     /// The metadata epoch that the node must have applied.
     let epoch: UInt64
@@ -52,7 +52,7 @@ final class NodeTasks: @unchecked Sendable {
         let hold: BackupHold?
         var status: TaskStatus
 
-        /// Releases the hold at once, since the work may be blocked in a system call.
+        /// Releases the hold immediately, since the work may be blocked in a system call.
         func cancel() {
             work.cancel()
             hold?.release()
@@ -111,7 +111,7 @@ final class NodeTasks: @unchecked Sendable {
         return initial
     }
 
-    /// Cancels the tasks of jobs and terms that are over.
+    /// Cancels the tasks of finished jobs and of superseded terms.
     func follow(_ open: [BackupJob]) {
         entries.removeAll { entry in
             if open.contains(where: { $0.id == entry.request.job && $0.term == entry.request.term }) { return false }

@@ -6,7 +6,7 @@ import Primitives
 
 /// The schema of a scope without change logs and, for a cluster, its roles and permissions.
 struct BackupCatalog: Hashable, Sendable {
-    /// Only its keyspaces count.
+    /// Only its keyspaces are used.
     var schema: Schema = Schema()
     var access: AccessRules = AccessRules()
 
@@ -20,7 +20,7 @@ struct BackupCatalog: Hashable, Sendable {
     /// Ascending by keyspace and name; without materialized views.
     var tables: [TableDefinition] { schema.sortedKeyspaces.flatMap(\.backedUpTables) }
 
-    /// Its keyspaces and tables.
+    /// The scopes of its keyspaces and tables.
     var contents: [BackupScope] {
         schema.sortedKeyspaces.map { .keyspace($0.name) } + tables.map { .table(keyspace: $0.keyspace, name: $0.name) }
     }
@@ -43,7 +43,7 @@ struct BackupCatalog: Hashable, Sendable {
         return limited
     }
 
-    /// - Throws: if the keyspace or table of the scope is not in it.
+    /// - Throws: if the catalog does not have the scope's keyspace or table.
     func require(_ scope: BackupScope) throws(BackupError) {
         if scope == .cluster || contents.contains(scope) { return }
         if case .table(let keyspace, let name) = scope, schema.table(keyspace, name) != nil {

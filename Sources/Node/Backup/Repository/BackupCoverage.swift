@@ -4,10 +4,10 @@ import Cluster
 import DataModel
 import Storage
 
-/// How many complete copies of each token of a keyspace it takes to hold every write that a quorum acknowledged.
+/// The number of complete replicas of each token of a keyspace that are needed to have every QUORUM write.
 struct BackupCoverage: Report {
     let keyspace: String
-    /// At index `n`, the tokens that need more than `n` copies.
+    /// At index `n`, the tokens that need more than `n` replicas.
     let levels: [TokenRanges]
 
     init(of keyspace: KeyspaceDefinition, in topology: Topology) throws {
@@ -23,14 +23,14 @@ struct BackupCoverage: Report {
         self.levels = levels.map { TokenRanges($0) }
     }
 
-    /// A set of (n + 1) / 2 intersects every majority of n. Replicas that are gone may have been part of a quorum, so the
-    /// replication factor counts where it is greater than their present number.
+    /// A set of (n + 1) / 2 intersects every majority of n. Replicas that are gone may have been part of a quorum, so
+    /// the replication factor is used if it exceeds their current number.
     static func copiesNeeded(of replicas: ReplicaSet) -> Int {
         let count: Int = replicas.natural.count
         return min(count, (max(count, replicas.strategy.totalFactor ?? 0) + 1) / 2)
     }
 
-    /// The tokens that have too few copies.
+    /// Returns the tokens that have too few complete replicas.
     ///
     /// - Parameter copies: for each replica, the tokens for which it is complete.
     func uncovered(by copies: [TokenRanges]) -> TokenRanges {
@@ -70,7 +70,7 @@ extension TokenRanges {
 }
 
 extension Topology {
-    /// The tokens of a keyspace for which a node answers reads.
+    /// Returns the tokens of a keyspace for which a node serves reads.
     func tokens(of node: NodeID, in keyspace: KeyspaceDefinition) throws -> TokenRanges {
         TokenRanges(try placement(forKeyspace: keyspace.name, replication: keyspace.replication).ranges(of: node))
     }

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// The JSON forms of IDs, times and tokens.
+/// The JSON encodings of IDs, times and tokens.
 extension JSONValue {
     static func id(_ id: UUID?) -> JSONValue { .optional(id?.description) }
 
@@ -30,7 +30,7 @@ extension JSONRecord {
 
     func optionalID(_ name: String) throws(MalformedReport) -> UUID? { self[name] == nil ? nil : try id(name) }
 
-    /// A time or a duration in microseconds, small enough to add and subtract.
+    /// Reads a time or duration in microseconds, bounded so that sums and differences cannot overflow.
     func time(_ name: String) throws(MalformedReport) -> Int64 {
         let value: Int = try integer(name)
         guard value.magnitude < 1 << 60 else { throw MalformedReport("The field \"\(name)\" is out of range.") }
@@ -64,7 +64,7 @@ extension JSONRecord {
         return runs[0]
     }
 
-    /// The size of an object, small enough to sum up.
+    /// Reads the size of an object, bounded so that sums cannot overflow.
     func size(_ name: String) throws(MalformedReport) -> Int {
         let value: Int = try integer(name)
         guard (0..<1 << 43).contains(value) else { throw MalformedReport("The field \"\(name)\" is out of range.") }

@@ -6,8 +6,8 @@ struct BackupLayout: Sendable {
     let cluster: UUID
 
     static let allManifests: String = "manifests/"
-    /// Followed by the key of an object that was found corrupt, which later backups must not share.
-    /// It is not a folder, or the SSTables of a destination in that folder would be taken for marks.
+    /// The prefix that marks an object key as corrupt, so that later backups do not share the object. It is not a
+    /// folder, or the SSTables of a destination in that folder would be mistaken for marks.
     static let corruptMarks: String = "corrupt-"
 
     var manifests: String { "\(BackupLayout.allManifests)\(cluster)/" }
@@ -31,7 +31,7 @@ struct BackupLayout: Sendable {
         key.split { $0 == "/" || $0 == "." }.dropFirst(2).first.flatMap { UUID(text: String($0)) }
     }
 
-    /// Whether a key below a folder has the form of the keys above. Objects that somebody else put there are left alone.
+    /// Whether a key below a folder has the format of the keys above. Foreign objects are left alone.
     static func isOwn(_ key: String, below folder: String) -> Bool {
         guard let suffix = [".json", ".catalog", ".sst"].first(where: key.hasSuffix) else { return false }
         let path: Substring = key.dropFirst(folder.count).dropLast(suffix.count)

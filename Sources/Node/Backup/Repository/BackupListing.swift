@@ -18,7 +18,7 @@ extension BackupRepository {
         try await listing(in: cluster.map { BackupLayout(cluster: $0).manifests } ?? BackupLayout.allManifests, of: nil)
     }
 
-    /// - Parameter id: limits it to one backup.
+    /// - Parameter id: limits the listing to one backup.
     func listing(in folder: String, of id: UUID?) async throws -> BackupListing {
         var listing: BackupListing = BackupListing()
         for object in try await list(folder) where BackupLayout.isOwn(object.key, below: folder) {
@@ -34,15 +34,15 @@ extension BackupRepository {
         return listing
     }
 
-    /// The backups that hold a scope, oldest first; never none. They are all of one cluster.
+    /// Returns the backups that contain a scope, oldest first. There is at least one, and all are of the same cluster.
     ///
     /// - Parameters:
-    ///   - id: limits them to one backup.
+    ///   - id: limits the result to one backup.
     ///   - scope: nil for any.
     func candidates(_ id: UUID?, holding scope: BackupScope?) async throws -> [BackupManifest] {
         let listing: BackupListing = try await listing(in: BackupLayout.allManifests, of: id)
         let advice: String = "SHOW BACKUPS lists the backups; name one by its ID."
-        // It may be the newest.
+        // The unreadable backup may be the newest.
         if let corrupt = listing.unreadable.first { throw BackupError.corrupt("\(corrupt.reason) \(advice)") }
         let found: [BackupManifest] = listing.backups.filter { scope.map($0.holds) ?? true }
         guard let first = found.first else {
@@ -57,7 +57,7 @@ extension BackupRepository {
         return found.sorted { $0.epoch < $1.epoch }
     }
 
-    /// The backup with an ID, or else the newest that holds a scope.
+    /// Returns the backup with the given ID, or else the newest that contains the scope.
     func manifest(_ id: UUID?, holding scope: BackupScope? = nil) async throws -> BackupManifest {
         let found: [BackupManifest] = try await candidates(id, holding: scope)
         return found[found.count - 1]

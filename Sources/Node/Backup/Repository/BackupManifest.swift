@@ -3,7 +3,7 @@ import Cluster
 package import DataModel
 package import Primitives
 
-/// An object of a repository, with what it must contain.
+/// A reference to an object in a repository, with its expected size and checksum.
 struct BackupObject: Hashable {
     let key: String
     let byteCount: Int
@@ -12,7 +12,7 @@ struct BackupObject: Hashable {
 
 /// Describes a backup. It is written last: a backup exists once it has a manifest.
 package struct BackupManifest {
-    /// Where the `BackupPart` of a node is.
+    /// The location of a node's `BackupPart`.
     struct Part {
         let node: NodeID
         let object: BackupObject
@@ -23,29 +23,29 @@ package struct BackupManifest {
     package let clusterName: String
     package let scope: BackupScope
     package let schedule: String?
-    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    /// Distinguishes the schedule from others with the same name. Absent in data written by release 1.10.
     var scheduleCreatedMicroseconds: Int64?
     /// The metadata epoch of its schema and placement.
     let epoch: UInt64
-    /// It holds every write that was acknowledged at QUORUM before this time.
+    /// The backup has every write that was acknowledged at QUORUM before this time.
     package let beganMicroseconds: Int64
-    /// It holds nothing that arrived after this time.
+    /// The backup has nothing that arrived after this time.
     package let capturedMicroseconds: Int64
     package let endedMicroseconds: Int64
     package let byteCount: Int
     /// The bytes that the destination did not have yet.
     package let sentByteCount: Int
     package let warnings: [String]
-    /// Its keyspaces and tables.
+    /// The scopes of its keyspaces and tables.
     package let contents: [BackupScope]
-    /// Equal copies of the `BackupCatalog`.
+    /// Identical copies of the `BackupCatalog`.
     let catalogs: [BackupObject]
     let coverage: [BackupCoverage]
     let parts: [Part]
 
     var key: String { BackupLayout(cluster: clusterID).manifest(id) }
 
-    /// The warnings that it may lack QUORUM writes. Only release 1.10 writes such backups, with these words.
+    /// The warnings that the backup may lack QUORUM writes. Only release 1.10 writes such backups, with this wording.
     var unstreamedWarnings: [String] { warnings.filter { $0.contains("changed owners without streaming") } }
 
     /// Whether a scope can be restored from it.

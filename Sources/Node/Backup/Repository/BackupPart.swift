@@ -9,7 +9,7 @@ struct BackupPart {
     /// An SSTable.
     struct File {
         let object: BackupObject
-        /// The tokens of the file that count.
+        /// The token range of the file that is valid.
         let tokens: ClosedRange<Token>
         /// Identifies the file on its node.
         let fingerprint: UUID
@@ -19,20 +19,20 @@ struct BackupPart {
         let id: UUID
         /// The tokens for which the node was a complete replica. Other rows in the files may be stale.
         let complete: TokenRanges
-        /// The stamp of the last truncation that the node knew; 0 for none.
+        /// The stamp of the last truncation known to the node; 0 for none.
         let truncation: Int64
         let files: [File]
 
-        /// The tokens for which the copy is still complete without some objects.
+        /// Returns the tokens for which this replica is still complete if the given objects are lost.
         func complete(without keys: Set<String>) -> TokenRanges {
             complete.subtracting(TokenRanges(files.filter { keys.contains($0.object.key) }.map(\.tokens)))
         }
     }
 
     let node: NodeID
-    /// It holds all that the node applied before this time, on the node's clock.
+    /// The part has everything that the node applied before this time, on the node's clock.
     let beganMicroseconds: Int64
-    /// It holds nothing that the node applied after this time.
+    /// The part has nothing that the node applied after this time.
     let capturedMicroseconds: Int64
     let sentByteCount: Int
     let warnings: [String]

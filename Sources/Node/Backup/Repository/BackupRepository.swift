@@ -31,7 +31,7 @@ struct BackupRepository: Sendable {
         return prefix + key
     }
 
-    /// Repeats a transfer that failed or whose bytes were wrong, since that may have happened on the way.
+    /// Retries a transfer that failed or returned wrong bytes, since they may have been corrupted in transit.
     func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
         for attempt in 1..<BackupRepository.attemptCount {
             do {
@@ -60,7 +60,7 @@ struct BackupRepository: Sendable {
         return try await list(folder).first { $0.key == key }?.byteCount
     }
 
-    /// Reads an object that was listed; nil if it has been removed since. One that stays listed must not count as gone,
+    /// Reads a listed object; nil if it has been removed since. An object that is still listed must not count as gone,
     /// or an expiry would remove the objects that it refers to.
     func unlessRemoved<Value>(_ key: String, _ read: () async throws -> Value) async throws -> Value? {
         for attempt in 1...BackupRepository.attemptCount {
@@ -72,7 +72,7 @@ struct BackupRepository: Sendable {
         throw corrupt(key, "is listed, but the store does not find it")
     }
 
-    /// Throws a transient error if an object does not end where a read of it has.
+    /// Throws a transient error if the object is longer than what a read returned.
     private func requireEnd(of key: String, at offset: Int) async throws {
         guard let byteCount = try await listedByteCount(of: key), byteCount > offset else { return }
         throw ObjectStoreError.unavailable("A read of \(prefix + key) ended after \(offset) of \(byteCount) bytes.")
@@ -115,11 +115,11 @@ struct BackupRepository: Sendable {
         throw corrupt(key, "is truncated")
     }
 
-    /// Hands an SSTable over piece by piece, with each piece's offset. The pieces are valid only once this has returned.
-    /// A retry starts again at offset 0.
+    /// Passes an SSTable to `take` in chunks, each with its offset. The chunks are verified only once this method
+    /// returns. A retry starts again at offset 0.
     ///
-    /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt. It is then
-    ///   marked as corrupt.
+    /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt. The object
+    ///   is then marked as corrupt.
     func download(
         _ object: BackupObject, meter: TransferMeter? = nil, _ take: ([UInt8], Int) async throws -> Void
     ) async throws {
@@ -155,7 +155,7 @@ struct BackupRepository: Sendable {
         }
     }
 
-    /// Reads an object whose size is not known or may change. `decode` checks it, and gets the bytes of one request.
+    /// Reads an object whose size is unknown or may change. `decode` validates the bytes of a single request.
     func read<Value>(_ key: String, decode: ([UInt8]) async throws -> Value) async throws -> Value {
         try await retrying {
             for count in [256 << 10, BackupRepository.readByteCount, BackupRepository.maximumByteCount] {
@@ -170,7 +170,7 @@ struct BackupRepository: Sendable {
         }
     }
 
-    /// CRC-32C, in steps between which the loop serves requests.
+    /// Computes a CRC-32C, yielding between chunks so that the loop can serve requests.
     static func checksum(_ bytes: [UInt8], seed: UInt32 = 0) async -> UInt32 {
         let step: Int = 256 << 10
         var checksum: UInt32 = seed

@@ -3,7 +3,7 @@ package import DataModel
 
 /// What is backed up or restored.
 package enum BackupScope: Hashable, Report, CustomStringConvertible {
-    /// All keyspaces of users, with roles and permissions.
+    /// All user keyspaces, with roles and permissions.
     case cluster
     case keyspace(String)
     case table(keyspace: String, name: String)
@@ -17,7 +17,7 @@ package enum BackupScope: Hashable, Report, CustomStringConvertible {
         contains(.table(keyspace: table.keyspace, name: table.name))
     }
 
-    /// Nothing, the keyspace, or the keyspace and the table.
+    /// Empty, the keyspace, or the keyspace and the table.
     package var names: [String] {
         switch self {
         case .cluster: []

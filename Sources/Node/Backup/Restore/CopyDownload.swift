@@ -16,13 +16,13 @@ struct CopyDownload: Sendable {
     let table: UUID
     let wanted: TokenRanges
 
-    /// How many SSTables are downloaded at once.
+    /// The number of concurrent SSTable downloads.
     private static let width: Int = 3
 
     private var disk: any Disk { task.context.host.disk }
     private var folder: String { task.context.engine.scratchFolder("restore") }
 
-    /// On loop 0.
+    /// Runs on loop 0.
     func load(_ files: [BackupPart.File]) async throws {
         let context: BackupContext = task.context
         try await disk.createDirectory(folder)
@@ -47,7 +47,7 @@ struct CopyDownload: Sendable {
             try await download(file.object, to: path)
             try await ingest.restore(path, visible: file.tokens, wanted: wanted)
         } catch {
-            // The first error is the one to report, and the next start removes what stays.
+            // Report the original error. The next startup removes any leftover file.
             try? await disk.remove(path)
             if case StorageError.damaged(path, _, let reason) = error {
                 throw CorruptObject(key: key, reason: "The object \(key) is a corrupt SSTable: \(reason).")
@@ -57,7 +57,7 @@ struct CopyDownload: Sendable {
         try await disk.remove(path)
     }
 
-    /// Ends the job before a full disk makes the node reject the writes of clients. A rewrite needs the space twice.
+    /// Fails the job before a full disk makes the node reject client writes. A rewrite needs twice the space.
     private func requireSpace(for object: BackupObject) async throws {
         let free: Int = try await disk.freeByteCount(folder)
         guard free / 2 < object.byteCount else { return }

@@ -6,7 +6,8 @@ import Environment
 import Primitives
 import Storage
 
-/// One replica's task of a restore: loads every intact copy of its tokens into the staging tables, durably. On loop 0.
+/// One replica's task in a restore: durably loads its tokens from every intact backed-up replica into the staging
+/// tables. Runs on loop 0.
 struct NodeRestore {
     private let task: NodeTask
     private let source: RestoreSource
@@ -65,7 +66,7 @@ struct NodeRestore {
 
     // MARK: SSTables
 
-    /// The tokens for which a copy is complete and has not been loaded.
+    /// Returns the tokens for which a backed-up replica is complete and has not been loaded yet.
     private func missing(_ tokens: TokenRanges, of table: UUID, in copy: BackupPart.Table, from node: NodeID)
         -> TokenRanges
     {

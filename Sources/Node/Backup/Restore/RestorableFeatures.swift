@@ -1,6 +1,6 @@
 import DataModel
 
-/// What the settings of a node allow its restores to create. Views and functions that exist already are not affected.
+/// What a node's settings allow its restores to create. Existing views and functions are not affected.
 package struct RestorableFeatures: Sendable {
     private let areViewsEnabled: Bool
     private let areFunctionsEnabled: Bool
@@ -10,7 +10,7 @@ package struct RestorableFeatures: Sendable {
         self.areFunctionsEnabled = areFunctionsEnabled
     }
 
-    /// - Throws: if the restored schema has a view or function that CREATE would refuse.
+    /// - Throws: if the restored schema has a view or function that CREATE would reject.
     func check(_ restored: Schema, after live: Schema) throws(BackupError) {
         for keyspace in restored.sortedKeyspaces {
             let old: KeyspaceDefinition? = live.keyspace(keyspace.name)

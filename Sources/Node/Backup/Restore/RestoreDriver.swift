@@ -127,7 +127,7 @@ struct RestoreDriver {
             for node in metadata.members.filter({ $0.state == .left }).map(\.id) {
                 for job in metadata.missedRestores(of: node) { metadata.setUnloadedTables([], of: node, job: job) }
             }
-            // A replica that lags behind would answer from its partly loaded staging table.
+            // A lagging replica would serve reads from its partly loaded staging table.
             if !absent.isEmpty { metadata.fenceReplicas() }
         }
     }

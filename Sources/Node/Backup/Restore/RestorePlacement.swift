@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Which node has to load which tokens of a restore, under one value of the metadata. A pure value.
+/// Determines which node must load which tokens of a restore, for one version of the metadata. A pure value.
 struct RestorePlacement {
     /// Tokens by keyspace.
     typealias Share = [String: TokenRanges]
@@ -12,7 +12,7 @@ struct RestorePlacement {
     private let topology: Topology
     private(set) var shares: [NodeID: Share] = [:]
 
-    /// Nil while replicas change: streaming does not see staging tables.
+    /// Fails while replicas are changing, because streaming does not see staging tables.
     init?(_ staged: RestoredSchema, in metadata: ClusterMetadata) throws {
         let keyspaces: [KeyspaceDefinition] = staged.schema.sortedKeyspaces.filter { !$0.tables.isEmpty }
         guard metadata.changes.allSatisfy({ $0.kind == .replication }),
@@ -35,7 +35,7 @@ struct RestorePlacement {
         }.keys.sorted()
     }
 
-    /// - Throws: unless every token has a replica besides these.
+    /// - Throws: unless every token has a replica that is not in `absent`.
     func requireReplicas(without absent: [NodeID], name: (NodeID) -> String) throws {
         for keyspace in keyspaces {
             let placement: Placement = try topology.placement(

@@ -9,7 +9,7 @@ import Primitives
 ///     plan/JOB            the `ArchivePlan` of AS OF, as JSON                            until the job ends
 ///     unloaded/NODE/JOB   (table ID 16)*      published tables that the node lacks, until it has marked them
 extension ClusterMetadata {
-    /// `MetadataSizeLimit` refuses larger values too, but cannot say what to do about a restore.
+    /// `MetadataSizeLimit` rejects larger values too, but cannot give advice specific to a restore.
     private static let recordByteLimit: Int = 16 << 20
     /// A node reads at most 48 MiB of metadata. The rest is left for other changes.
     private static let stagingByteLimit: Int = 40 << 20
@@ -59,7 +59,7 @@ extension ClusterMetadata {
 
     mutating func unstage(_ job: UUID) {
         backupRecords["staged/\(job)"] = nil
-        // Release 1.10 leaves the plan of a job that it ends.
+        // Release 1.10 does not remove the plan when it finishes a job.
         for ended in jobs(below: "plan/") where !isStaged(ended) { backupRecords["plan/\(ended)"] = nil }
     }
 

@@ -15,7 +15,7 @@ package import Storage
 /// A staging table only grows, so a task that is repeated or late cannot undo what this node has reported as loaded.
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 package final class RestoreStaging: @unchecked Sendable {
-    /// What this process has done for a job, which later tasks of the job do not repeat.
+    /// The work that this process has done for a job, so that later tasks of the job do not repeat it.
     final class Ledger {
         let staged: RestoredSchema
         /// The tokens that were loaded, by table and backed-up node.
@@ -39,7 +39,7 @@ package final class RestoreStaging: @unchecked Sendable {
     private let local: NodeID
     private let host: Host
     private let log: Logger
-    /// Keeps loading apart from publishing and dropping.
+    /// Makes loading mutually exclusive with publishing and dropping.
     private let gate: SerialGate = SerialGate()
     private var epoch: UInt64 = 0
     private var ledgers: [(job: UUID, ledger: Ledger)] = []
@@ -62,7 +62,7 @@ package final class RestoreStaging: @unchecked Sendable {
         if let opened { try await follow(opened) }
     }
 
-    /// Must succeed before the node serves the tables of this metadata. Called on any loop, for one value at a time.
+    /// Must succeed before the node serves the tables of this metadata. Called on any loop, for one version at a time.
     package func follow(_ next: ClusterMetadata) async throws {
         if next.backupRecords.isEmpty { return }
         try await LoopWork("follow restores", on: host.loops[0], of: host) { try await self.apply(next) }.value()
@@ -104,8 +104,8 @@ package final class RestoreStaging: @unchecked Sendable {
 
     // MARK: After the job
 
-    /// Partly loaded rows are discarded, since the other replicas may have purged the tombstones that cover them. An empty
-    /// file records that this is done, so that a restart does not discard the writes of clients.
+    /// Discards partly loaded rows, since the other replicas may have purged the tombstones that cover them. An empty
+    /// marker file records that this is done, so that a restart does not discard client writes.
     private func markUnloaded(_ job: UUID, _ next: ClusterMetadata) async throws {
         let folder: String = engine.options.dataDirectory + "/missed-restores"
         if try await host.disk.kind(of: "\(folder)/\(job)") == nil {
@@ -128,7 +128,7 @@ package final class RestoreStaging: @unchecked Sendable {
         for path in [folder, engine.options.dataDirectory] { try await host.disk.syncDirectory(path) }
     }
 
-    /// Drops abandoned tables, and removes this node's entries from the metadata. What fails is left for the next call.
+    /// Drops abandoned tables, and removes this node's entries from the metadata. The next call retries failures.
     func cleanUp(_ context: BackupContext) async {
         do {
             for id in abandoned {

@@ -4,7 +4,7 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Waits until all live nodes serve the tables of a restore. One that lags would answer from a replaced table, and
+/// Waits until all live nodes serve the tables of a restore. A lagging node would respond from a replaced table, and
 /// drivers do not wait for schema agreement after a statement that returns rows.
 final class RestoreVisibility: Sendable {
     private let context: BackupContext
@@ -72,7 +72,7 @@ final class RestoreVisibility: Sendable {
         return warnings.flatMap(\.self)
     }
 
-    /// Returns once this node has applied the epoch in a request, if there is one. On loop 0.
+    /// Returns once this node has applied the epoch in a request, if there is one. Runs on loop 0.
     func answer(_ bytes: [UInt8], _ sender: NodeID) async throws {
         if bytes.isEmpty { return }
         var reader: ByteReader = ByteReader(bytes.span.bytes)

@@ -19,7 +19,7 @@ struct RestoredAccess {
             if let existing, existing != role, existing.isSuperuser, live.roles.count == 1, !overwrites {
                 let isUsed: Bool =
                     saved.identities.values.contains(name) || saved.roles.values.contains { $0.memberOf.contains(name) }
-                // Its members and identities would become superusers.
+                // The role's members and identities would become superusers.
                 if isUsed, !saved.isSuperuser(name) { try check("role \(name)", existing, role) }
                 warnings.append("The superuser \(name) keeps its current password and options.")
                 continue

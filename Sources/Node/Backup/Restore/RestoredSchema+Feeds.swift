@@ -2,7 +2,7 @@ import Cluster
 import Coordination
 import DataModel
 
-/// Change logs are not backed up. A restored table gets a new feed, so that no reader goes on across the restore.
+/// Change logs are not backed up. A restored table gets a new feed, so that no reader continues across the restore.
 extension RestoredSchema {
     /// - Parameter merged: the cluster's schema with the restored tables.
     func startingFeeds(in merged: Schema, formats: Formats, nowMicroseconds: Int64) -> Schema {

@@ -1,6 +1,6 @@
 import DataModel
 
-/// Merges the functions and aggregates of a backup into a keyspace that exists.
+/// Merges the functions and aggregates of a backup into an existing keyspace.
 extension RestoredSchema {
     /// What happens to a function that differs from the one in the backup.
     enum FunctionConflict {

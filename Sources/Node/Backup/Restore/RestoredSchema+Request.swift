@@ -47,7 +47,7 @@ extension RestoredSchema {
         }
     }
 
-    /// The replication of a new keyspace in the form that the schema stores.
+    /// Returns the replication of a new keyspace, normalized as the schema stores it.
     ///
     /// - Throws: unless this cluster can store rows with it.
     static func checkedReplication(of keyspace: KeyspaceDefinition, _ datacenters: [String]) throws -> [String: String]

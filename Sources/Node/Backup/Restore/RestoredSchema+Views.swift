@@ -17,7 +17,7 @@ extension RestoredSchema {
                 "The backup of \(saved.name) has materialized views. Finish the upgrade of this cluster first.")
         }
         var taken: Set<String> = Set(keyspace.tables.keys)
-        // The permissions of a cluster are restored by name, so its views keep theirs, and a taken name is a conflict.
+        // A cluster restore maps permissions by name, so views keep their names, and an existing name is a conflict.
         if scope != .cluster, let live = metadata.schema.keyspace(name) {
             taken.formUnion(Set(live.tables.keys).subtracting(live.views(replacedBy: keyspace).map(\.name)))
         }
@@ -27,7 +27,7 @@ extension RestoredSchema {
             let reserved: Set<String> = base.name == original.name ? Set(saved.tables.keys) : []
             for var view in saved.views(of: original) {
                 if base.name != original.name || taken.contains(view.name) {
-                    // Leaves room for the number that makes it unique.
+                    // Leave space for the number that makes the name unique.
                     let wanted: Substring = "\(base.name)_\(view.name)".prefix(SchemaNames.maximumTableNameLength - 8)
                     view.name = SchemaNames.freeName(String(wanted), taken.union(reserved))
                 }

@@ -17,7 +17,7 @@ struct RestoredSchema: Sendable, Equatable {
     /// Adds a keyspace of a backup.
     ///
     /// - Parameters:
-    ///   - saved: has its new name, and its tables under theirs as keys.
+    ///   - saved: the keyspace under its new name, with its tables keyed by their new names.
     ///   - live: the keyspace of that name in the cluster.
     mutating func add(_ saved: KeyspaceDefinition, live: KeyspaceDefinition?, makeID: () -> UUID) throws {
         var keyspace: KeyspaceDefinition = saved
@@ -56,7 +56,8 @@ struct RestoredSchema: Sendable, Equatable {
         schema.keyspaces[keyspace.name] = try SchemaCodec.decode(encoded.span.bytes).keyspace(keyspace.name)
     }
 
-    /// The cluster's schema with these tables. A keyspace that exists keeps its options and its other tables.
+    /// Returns the cluster's schema with these tables added. An existing keyspace keeps its options and its other
+    /// tables.
     ///
     /// - Throws: at the first conflict.
     func merged(into live: Schema, overwrites: Bool, functions: FunctionConflict = .refuse) throws -> Schema {

@@ -6,17 +6,18 @@ import Primitives
 
 /// Removes backups of this cluster, and then the objects that none of its remaining backups uses.
 ///
-/// No other job uses the destination meanwhile. A driver may still go on deleting after it has been replaced, so it
-/// proves its term after it has chosen the objects. Those are never used again: a backup shares only the objects of
-/// existing backups, and new keys have a new generation (`BackupTotals`).
+/// No other job uses the destination meanwhile. A driver may keep deleting after it has been replaced, so it confirms
+/// its term after it has chosen the objects. Those are never used again: a backup shares only the objects of existing
+/// backups, and new keys have a new generation (`BackupTotals`).
 ///
-/// A missing manifest does not prove that a backup is gone, since its folder may be unmounted. The metadata must say so.
+/// A missing manifest does not prove that a backup is gone, since its folder may be unmounted. The metadata must
+/// confirm it.
 struct BackupExpiry {
     private struct Sweep {
         let unused: [StoredObject]
         /// The backups that have parts but no manifest, and are known to have failed or been dropped.
         let discarded: Set<UUID>
-        /// The other backups without a manifest, whose objects stay.
+        /// The other backups without a manifest, whose objects are kept.
         let unexplained: [UUID]
     }
 
@@ -89,7 +90,7 @@ struct BackupExpiry {
         }
         let archive: ArchiveExpiry = try await ArchiveExpiry(repository, cluster: layout.cluster)
         let metadata: ClusterMetadata = try await run.change().metadata
-        // Earlier releases do not record the backups that they end as discarded.
+        // Earlier releases do not record their failed and cancelled backups as discarded.
         let gone: Set<UUID> = Set(
             try metadata.discardedBackups + metadata.endedJobs().filter { $0.state != .succeeded }.map(\.id))
         let listed: Set<UUID> = Set(remaining.backups.map(\.id))

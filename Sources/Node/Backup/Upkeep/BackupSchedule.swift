@@ -2,13 +2,13 @@ package import Administration
 package import DataModel
 import Primitives
 
-/// Backups that the cluster takes and expires by itself.
+/// A schedule by which the cluster takes and expires backups automatically.
 package struct BackupSchedule {
     package let name: String
     package let scope: BackupScope
     package let destination: BackupURL
     package let everyMicroseconds: Int64
-    /// Nil keeps its backups for ever.
+    /// Nil keeps its backups forever.
     package var retentionMicroseconds: Int64?
     package var bytesPerSecond: Int = 0
     /// Whether writes are archived between its backups.
@@ -21,7 +21,7 @@ package struct BackupSchedule {
     /// Why its last job failed; nil if it did not.
     package internal(set) var lastFailure: String?
 
-    /// How soon a failed backup is repeated.
+    /// The delay before a failed backup is retried.
     static let retryMicroseconds: Int64 = 300_000_000
     /// From a second to a century.
     private static let durations: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
@@ -46,7 +46,7 @@ package struct BackupSchedule {
     /// A time that is more than two periods ahead was set by a wrong clock.
     func isDue(at now: Int64) -> Bool { now >= nextMicroseconds || nextMicroseconds - now > 2 * everyMicroseconds }
 
-    /// Moves on to the next multiple of the period since its creation, so that the time of day does not drift.
+    /// Advances to the next multiple of the period since creation, so that the time of day does not drift.
     mutating func advance(past now: Int64) {
         nextMicroseconds = now + everyMicroseconds - max(0, now - createdMicroseconds) % everyMicroseconds
     }
@@ -59,7 +59,7 @@ package struct BackupSchedule {
         return request
     }
 
-    /// Whether a job is one of its own, and not of a former schedule with its name.
+    /// Whether a job belongs to this schedule, and not to an earlier one with the same name.
     func owns(_ request: BackupRequest) -> Bool {
         request.schedule == name && request.scope == scope && request.destination == destination
             && request.scheduleCreatedMicroseconds ?? createdMicroseconds == createdMicroseconds
@@ -69,12 +69,13 @@ package struct BackupSchedule {
         backup.belongs(to: name, scope, created: createdMicroseconds)
     }
 
-    /// Those of a cluster's backups that are its own and past their retention. The newest always stays. With continuous
-    /// archiving, so does the base for the oldest time within the retention. Those of a dropped namesake stay too.
+    /// Returns this schedule's backups that are past their retention. The newest is always kept. With continuous
+    /// archiving, so is the base for the oldest retained time. Backups of a dropped schedule of the same name are kept
+    /// too.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
         let own: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
-        // The older ones may be the only complete ones.
+        // The older backups may be the only complete ones.
         if own.last?.unstreamedWarnings.isEmpty == false { return [] }
         let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
         return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }

@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads a backup back, divided among the live nodes, and decides whether it can be restored.
+/// Reads a backup back, dividing the work among the live nodes, and decides whether it can be restored.
 struct BackupVerifier {
     let run: JobRun
     let repository: BackupRepository

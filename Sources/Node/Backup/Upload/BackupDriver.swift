@@ -4,12 +4,12 @@ import DataModel
 import Primitives
 import Storage
 
-/// One attempt at a backup: has every live replica upload its files, checks the coverage, and writes the manifest.
+/// One attempt at a backup: has every live replica upload its SSTables, checks the coverage, and writes the manifest.
 struct BackupDriver {
     let run: JobRun
     let repository: BackupRepository
 
-    /// Up to this attempt, a backup is repeated if a live node failed, even though the others would suffice.
+    /// Up to this attempt, a backup is retried if a live node failed, even if the other replicas would suffice.
     private static let strictAttemptCount: Int = 2
 
     func drive() async throws {
@@ -20,7 +20,7 @@ struct BackupDriver {
             manifest = try BackupManifest(json: job.checkpoint)
         } else {
             manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, beganMicroseconds: began))
-            // Decided first, so that a former driver that wakes up can only write the same manifest.
+            // Commit the manifest first, so that a former driver that resumes can only write the same one.
             try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
         }
         try await repository.put(manifest.key, document: manifest)
@@ -53,7 +53,7 @@ struct BackupDriver {
                 parts.append(try await readBack(object))
                 entries.append(BackupManifest.Part(node: node, object: object))
             case .failure(let failure):
-                // A node that is configured wrongly would be left out of every backup.
+                // A misconfigured node would otherwise be left out of every backup.
                 if failure.kind == .invalid { throw failure }
                 if context.liveness.isAlive(node), run.attempt <= BackupDriver.strictAttemptCount {
                     throw BackupError.unavailable(failure.description)
@@ -75,14 +75,14 @@ struct BackupDriver {
             contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)
     }
 
-    /// Sends the orders once every node has taken its `BackupHold` or is left out.
+    /// Sends the upload orders once every node has acquired its `BackupHold` or has been excluded.
     private func holdAndUpload(
         on nodes: [NodeID], _ order: (NodeID) -> JSONValue
     ) async throws -> [(NodeID, Result<JSONValue, BackupError>)] {
         var holding: [NodeID] = []
         var failed: [(NodeID, Result<JSONValue, BackupError>)] = []
         for (node, result) in zip(nodes, try await run.perform(on: nodes) { _ in BackupHold.input }) {
-            // Releases up to 1.11 answer that the input is malformed, and take their hold with the order.
+            // Peers up to release 1.11 reject the input as malformed, and acquire their hold with the order.
             if case .failure(let failure) = result, failure.kind != .corrupt {
                 failed.append((node, result))
             } else {
@@ -98,7 +98,7 @@ struct BackupDriver {
         return try await repository.put(key, plan.catalog.encoded())
     }
 
-    /// Whatever is wrong with a part, the next attempt writes a new one.
+    /// Any problem with a part is retryable, because the next attempt writes a new one.
     private func readBack(_ object: BackupObject) async throws -> BackupPart {
         do { return try await repository.document(object) } catch { throw BackupError.unavailable("\(error)") }
     }

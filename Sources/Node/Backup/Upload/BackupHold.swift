@@ -3,12 +3,13 @@ import DataModel
 import Primitives
 import Synchronization
 
-/// Keeps this node's tombstones until it has captured its tables.
+/// Prevents this node from purging tombstones until it has captured its tables.
 ///
 /// A faster replica may capture rows whose deletion it has missed. If a repair then let this node purge the tombstones
-/// before its own capture, a restore would bring the rows back. So all replicas take a hold before any of them captures.
+/// before its own capture, a restore would resurrect the rows. So all replicas acquire a hold before any of them
+/// captures.
 final class BackupHold: Sendable {
-    /// The input of a task that only takes the hold, and leaves it to the job's next task.
+    /// The input of a task that only acquires the hold, and passes it to the job's next task.
     static let input: JSONValue = .string("hold")
 
     private let holds: PurgeHolds

@@ -6,7 +6,7 @@ import Environment
 import Primitives
 import Storage
 
-/// What a backup must hold at one epoch, and whether the nodes' parts hold it.
+/// Determines what a backup must contain at one epoch, and whether the nodes' parts cover it.
 struct BackupPlan {
     let metadata: ClusterMetadata
     let beganMicroseconds: Int64
@@ -37,7 +37,7 @@ struct BackupPlan {
 
     func tokens(of node: NodeID, in keyspace: String) -> TokenRanges { owned[node]?[keyspace] ?? .none }
 
-    /// Offers a node, for each table, its part of the newest backup that has the table.
+    /// Builds a node's order. For each table, it offers the node's part of the newest backup that has the table.
     func order(for node: NodeID, catalog object: BackupObject, earlier: [BackupManifest]) -> BackupOrder {
         var wanted: Set<BackupScope> = Set(catalog.contents)
         var parts: [BackupObject] = []
@@ -49,7 +49,7 @@ struct BackupPlan {
         return BackupOrder(placementEpoch: metadata.placementEpoch, catalog: object, earlier: parts)
     }
 
-    /// Refuses ranges that changed owners without streaming: their replicas may count as complete and yet lack rows.
+    /// Rejects ranges that changed owners without streaming: their replicas may count as complete and yet lack rows.
     func requireStreamedRanges(name: (NodeID) -> String) throws(BackupError) {
         let keyspaces: [String] = metadata.keyspacesWithData(among: catalog.schema.sortedKeyspaces.map(\.name))
         for keyspace in keyspaces {
@@ -68,7 +68,7 @@ struct BackupPlan {
                     + "former owners have. To recover the rows, \(recovery). To discard them, run "
                     + "'nodetool cleanup --force \(keyspace)' on \(keepers.joined(separator: ", ")).")
         }
-        // The metadata lists ranges as unstreamed only when their change ends.
+        // The metadata lists ranges as unstreamed only once their change finishes.
         let topology: Topology = Topology(metadata, local: .none)
         for change in metadata.changes where (change.isWithoutData || change.isForced) && !change.handedOver.isEmpty {
             let departing: NodeID? = change.kind == .leave ? change.node : change.dead
@@ -97,8 +97,8 @@ struct BackupPlan {
         }
     }
 
-    /// Refuses parts of which some were captured before a truncation and others after it. Older stamps may differ, since
-    /// a node does not know the truncations from before it joined.
+    /// Rejects parts if some were captured before a truncation and others after it. Older stamps may differ, since a
+    /// node does not know the truncations from before it joined.
     func requireNoTruncation(between parts: [BackupPart]) throws(BackupError) {
         for table in catalog.tables {
             let stamps: Set<Int64> = Set(parts.compactMap { $0.table(table.id)?.truncation })
@@ -118,7 +118,7 @@ struct BackupPlan {
     }
 }
 
-/// What the driver of a backup asks of a node.
+/// The request that the driver of a backup sends to a node.
 struct BackupOrder {
     let placementEpoch: UInt64
     let catalog: BackupObject

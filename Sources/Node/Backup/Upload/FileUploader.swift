@@ -18,11 +18,11 @@ struct FileUploader: Sendable {
     /// The sizes of this node's objects that are not known to be corrupt.
     private var stored: [String: Int] = [:]
     private var corrupt: Set<String> = []
-    /// Those of them that an existing backup uses, by fingerprint.
+    /// The stored objects that an existing backup uses, by fingerprint.
     private var shared: [UUID: BackupObject] = [:]
 
-    /// Much less than a part: the throttle then spreads the work evenly, and the allocator keeps no large buffer for
-    /// each disk thread.
+    /// Much smaller than an upload part, so that the throttle spreads the work evenly and the allocator keeps no large
+    /// buffer for each disk thread.
     private static let readByteCount: Int = 128 << 10
 
     init(_ task: NodeTask, earlier: [BackupObject]) async throws {
@@ -45,7 +45,7 @@ struct FileUploader: Sendable {
                     shared[file.fingerprint] = file.object
                 }
             } catch {
-                // The files of a corrupt part are sent again.
+                // The SSTables of a corrupt part are uploaded again.
                 guard BackupError(error).kind == .corrupt else { throw error }
             }
         }
@@ -55,7 +55,7 @@ struct FileUploader: Sendable {
         if shared[file.captured.fingerprint] == nil { task.meter.expect(file.captured.byteCount) }
     }
 
-    /// Nil if the local file is corrupt.
+    /// Returns nil if the local SSTable is corrupt.
     func store(_ file: BackupCapture.File) async throws -> Upload? {
         let (fingerprint, byteCount): (UUID, Int) = (file.captured.fingerprint, file.captured.byteCount)
         func entry(_ object: BackupObject) -> BackupPart.File {
@@ -66,7 +66,7 @@ struct FileUploader: Sendable {
         if corrupt.contains(key) {
             key = layout.file(of: task.context.local, generation: task.job.id, fingerprint: fingerprint)
         }
-        // An unfinished backup may have sent it; then only its checksum is unknown.
+        // An unfinished backup may have uploaded it already; then only its checksum must be computed.
         let isStored: Bool = stored[key] == byteCount
         do {
             let checksum: UInt32 =

@@ -7,8 +7,8 @@ import Environment
 import Primitives
 import Storage
 
-/// One node's share of a backup. It captures all tables first, so that the upload is independent of later ring and schema
-/// changes.
+/// One node's task in a backup. It captures all tables first, so that the upload is independent of later ring and
+/// schema changes.
 struct NodeBackup {
     private struct Captured {
         let table: TableDefinition
@@ -43,7 +43,7 @@ struct NodeBackup {
         var tables: [BackupPart.Table] = []
         var warnings: [String] = []
         var sent: Int = 0
-        // Taken off the list, so that the files of finished tables can be deleted after a compaction.
+        // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
             let uploads: [FileUploader.Upload?] = try await context.map(captured.files, width: NodeBackup.uploadCount) {
                 try await uploader.store($0)
@@ -110,7 +110,7 @@ struct NodeBackup {
         return Captured(table: table, owned: owned, complete: complete, truncation: stamp, files: files)
     }
 
-    /// The present metadata, if it places and defines the tables as the driver's did.
+    /// Returns the current metadata. Throws if its placement or table definitions differ from the driver's.
     private func unchanged(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError) -> ClusterMetadata {
         let metadata: ClusterMetadata = try context.current()
         guard metadata.placementEpoch == order.placementEpoch else { throw .unavailable("The ring is changing.") }
