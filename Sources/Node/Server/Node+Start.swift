@@ -4,15 +4,15 @@ import NativeTransport
 package import NodeCore
 
 extension Node {
-    /// Starts a node with the native transport and the admin server; returns when clients can connect.
+    /// Starts a node with the native transport and the admin server. Returns once clients can connect.
     ///
     /// - Parameters:
-    ///   - logs: where it writes what happens to it; nowhere when nil.
-    ///   - startAgain: is told when the node is to be stopped and started again: it has founded a cluster alone, and its
-    ///     seeds have another one that it can join then.
-    ///   - memory: what the process has in use and what the machine has, in bytes, for operators.
-    ///   - cpu: the CPU time of the process, in nanoseconds, for the dashboard.
-    ///   - die: ends the process, soon: for `commit_failure_policy: die`.
+    ///   - logs: the node's log; nil discards it.
+    ///   - startAgain: called when the node must be restarted, because it founded a cluster on its own and its seeds
+    ///     have another one that it can then join.
+    ///   - memory: returns the resident memory of the process and the machine's total memory, in bytes, for operators.
+    ///   - cpu: returns the CPU time of the process, in nanoseconds, for the dashboard.
+    ///   - die: terminates the process promptly, for `commit_failure_policy: die`.
     package static func start(
         _ configuration: NodeConfiguration, on host: Host, logs: NodeLog? = nil,
         startAgain: (@Sendable () -> Void)? = nil,
