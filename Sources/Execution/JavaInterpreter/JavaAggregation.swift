@@ -2,8 +2,8 @@ import Synchronization
 
 /// The state of a user-defined aggregate over one group.
 ///
-/// The state stays on the Java heap between rows, as in Cassandra, so that the cost of a row does not grow with it.
-/// The step limit applies to each row; the memory limit includes the state.
+/// The state stays on the Java heap between rows, as in Cassandra, so that the cost of a row does not grow with it. The
+/// step limit applies to each row; the memory limit includes the state.
 package final class JavaAggregation: Sendable {
     private struct Progress {
         /// Nil before the first row.
@@ -23,7 +23,7 @@ package final class JavaAggregation: Sendable {
         self.progress = Mutex(Progress())
     }
 
-    /// The memory that it holds between rows.
+    /// The memory held between rows.
     package var heldByteCount: Int { progress.withLock { $0.machine?.heldByteCount ?? 0 } }
 
     /// Calls the state function with the state and `arguments`, unless a null prevents the call.
@@ -60,12 +60,13 @@ package final class JavaAggregation: Sendable {
 
     /// Calls the final function and releases the state.
     ///
-    /// It gets the state object itself, since a serialized collection loses its class and cannot contain null.
+    /// The function receives the state object itself, since a serialized collection loses its class and cannot contain
+    /// null.
     package func finish(with finalFunction: JavaFunction, context: JavaCallContext, stepCount: inout Int)
         throws(JavaFailure) -> [UInt8]?
     {
         defer { progress.withLock { $0 = Progress() } }
-        // One function may box a primitive and the other not.
+        // One function may use a boxed type where the other uses the primitive.
         guard function.signature.result.primitive == nil, progress.withLock({ $0.state != nil }) else {
             return try finalFunction.call([state()], context: context, stepCount: &stepCount)
         }

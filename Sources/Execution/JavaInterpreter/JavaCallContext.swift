@@ -1,4 +1,4 @@
-/// All that a call learns from outside, besides its arguments.
+/// The only inputs of a call besides its arguments.
 package struct JavaCallContext: Sendable {
     let nowMilliseconds: Int64
     /// As wide as a UUID, so that random UUIDs collide no more often than in Java.
@@ -12,18 +12,18 @@ package struct JavaCallContext: Sendable {
     }
 }
 
-/// What one call may use. A body cannot catch the failure.
+/// The resource limits of one call. A body cannot catch the failure when it exceeds one.
 package struct JavaLimits: Sendable {
-    /// The length of a body and of a string constant, in UTF-16 code units.
+    /// The maximum length of a body and of a string constant, in UTF-16 code units.
     static let sourceLength: Int = 65_535
-    /// The nesting of statements, parentheses and types in a body.
+    /// The maximum nesting of statements, parentheses and types in a body.
     static let syntaxDepth: Int = 64
-    /// The height of an expression tree, which a chain such as `a + b + c` adds to.
+    /// The maximum height of an expression tree. A chain such as `a + b + c` adds to the height.
     static let expressionDepth: Int = 200
     static let variableCount: Int = 512
-    /// The steps of compiling a new body.
+    /// The step limit for compiling a new body.
     package static let compilationStepCount: Int = 20_000_000
-    /// The nesting of collections that are compared, hashed or printed.
+    /// The maximum nesting of collections that are compared, hashed or printed.
     static let valueDepth: Int = 48
 
     /// A step is about one operator, or 10 ns of a library method.

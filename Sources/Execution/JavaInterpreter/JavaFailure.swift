@@ -1,4 +1,4 @@
-/// Why a call has no result.
+/// Why a call failed.
 package enum JavaFailure: Error, Hashable, Sendable, CustomStringConvertible {
     /// An exception that the body did not catch, with the qualified name of its class.
     case exception(className: String, message: String?)
@@ -12,7 +12,7 @@ package enum JavaFailure: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Why a body is not Java, or not in the supported subset. Lines and columns count from 1.
+/// Why a body is not valid Java, or not in the supported subset. Lines and columns count from 1.
 package struct JavaCompileError: Error, Hashable, Sendable, CustomStringConvertible {
     package let line: Int
     package let column: Int
@@ -21,7 +21,7 @@ package struct JavaCompileError: Error, Hashable, Sendable, CustomStringConverti
     package var description: String { "Java source compilation failed:\nLine \(line): \(message) (column \(column))\n" }
 }
 
-/// A valid pattern, format or name in a string that the library does not implement. A body cannot catch it.
+/// A string has a valid pattern, format or name that the library does not implement. A body cannot catch this error.
 struct Unsupported: Error, CustomStringConvertible {
     let description: String
 

@@ -1,6 +1,7 @@
 package import DataModel
 
-/// The compiled body of a `LANGUAGE java` function. It is immutable, and a call can reach only its arguments and context.
+/// The compiled body of a `LANGUAGE java` function. It is immutable, and a call can access only its arguments and
+/// context.
 ///
 ///     body ─▶ Lexer ─▶ Parser ─▶ StatementCompiler, ExpressionCompiler ─▶ closures that run on a Machine
 package final class JavaFunction: Sendable {
@@ -8,15 +9,15 @@ package final class JavaFunction: Sendable {
     package let readsClock: Bool
     /// Whether a call needs `JavaCallContext.randomSeed`.
     package let usesRandomness: Bool
-    /// The estimated work of compiling it.
+    /// The estimated cost of the compilation, in steps.
     package let compilationStepCount: Int
     let signature: FunctionSignature
     let slotCount: Int
     private let body: Action
 
     /// - Parameters:
-    ///   - userTypes: all of the keyspace, because a body can name them in strings.
-    ///   - stepLimit: the work of compiling above which the body is refused.
+    ///   - userTypes: all user-defined types of the keyspace, because a body can name them in strings.
+    ///   - stepLimit: the compilation cost above which the body is rejected.
     package init(
         body: String, parameterNames: [String], parameterTypes: [CQLType], returnType: CQLType,
         calledOnNullInput: Bool, keyspace: String, userTypes: [UserDefinedType],

@@ -1,4 +1,4 @@
-/// Checks the types of expressions and turns them into code (Java Language Specification, chapter 15).
+/// Type-checks expressions and compiles them to closures (Java Language Specification, chapter 15).
 final class ExpressionCompiler {
     /// An expression with the flow after each of its outcomes. The two differ only for booleans.
     struct Branches {
@@ -31,7 +31,7 @@ final class ExpressionCompiler {
         return result
     }
 
-    /// Counts an operand, and what the enclosing code will do with its type and its constant.
+    /// Charges for an operand, and for the work that the enclosing code will do with its type and its constant.
     @inline(never)
     func charge(for operand: Operand) throws {
         scope.charge(operand.type.comparisonStepCount + operand.terms.count + (operand.text?.count ?? 0) / 4)
@@ -155,7 +155,7 @@ final class ExpressionCompiler {
         if operation == .remainder, type.isFloatingPoint {
             return Operand(.primitive(result)) { machine in
                 let (dividend, divisor): (Value, Value) = (try runFirst(machine), try runSecond(machine))
-                // This takes a round for each bit of the quotient.
+                // A floating-point remainder takes one iteration per bit of the quotient.
                 try machine.spend(
                     max(0, Int(dividend.double.exponentBitPattern) - Int(divisor.double.exponentBitPattern)) / 2)
                 return try operation.apply(dividend, divisor, as: type)

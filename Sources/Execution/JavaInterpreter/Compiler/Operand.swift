@@ -33,7 +33,7 @@ final class Operand: Sendable {
 
     var isConstant: Bool { constant != nil || text != nil }
 
-    /// Whether this is an integer constant that `target` can represent, which needs no cast.
+    /// Whether this is an integer constant that `target` can represent, and so needs no cast.
     func fits(_ target: Primitive) -> Bool {
         guard let constant, type.isSubtype(of: .int), target.isIntegral, target.bitCount < 32 else { return false }
         return target.wrap(constant) == constant

@@ -9,7 +9,7 @@ struct Overload {
     /// The element type of the array that the last arguments are packed into.
     let variadicElement: JavaType?
 
-    /// The methods that accept the arguments in the first phase in which any does.
+    /// Returns the applicable methods of the first resolution phase that has any.
     static func applicable(_ methods: [Method], on receiver: JavaType, to arguments: [JavaType]) -> [Overload] {
         for phase in Phase.allCases {
             let found: [Overload] = methods.compactMap { Overload($0, on: receiver, arguments, phase) }

@@ -1,6 +1,6 @@
-/// What is known about local variables at a point of the body (Java Language Specification, chapter 16).
+/// The definite assignment state of local variables at one point (Java Language Specification, chapter 16).
 ///
-/// Both sets are empty where control cannot arrive, so that paths always merge by union.
+/// Both sets are empty at unreachable points, so that paths always merge by union.
 struct Flow {
     var possiblyUnassigned: Set<Int> = []
     var possiblyAssignedFinals: Set<Int> = []
@@ -13,7 +13,7 @@ struct Flow {
     }
 }
 
-/// The state that the compilers of statements and of expressions share while they walk a body.
+/// The state shared by the statement and expression compilers while they walk a body.
 final class Scope {
     final class Variable {
         let name: String
@@ -59,10 +59,10 @@ final class Scope {
     /// The estimated work so far, in the steps of `JavaLimits`.
     var stepCount: Int { chargedStepCount + machine.stepCount }
 
-    /// Counts work. It is checked at the next statement or expression.
+    /// Counts compilation work. The limit is checked at the next statement or expression.
     func charge(_ count: Int) { chargedStepCount += count }
 
-    /// Counts statements, expressions or jumps. Each can look up a variable and merge flows.
+    /// Charges for statements, expressions or jumps. Each can look up a variable and merge flows.
     func visit(count: Int = 1) throws {
         peakFlowCount = max(peakFlowCount, flow.possiblyUnassigned.count + flow.possiblyAssignedFinals.count)
         charge(count * (20 + variables.count / 2 + 4 * peakFlowCount))
@@ -117,7 +117,7 @@ final class Scope {
         return Operand(.string, text: text, run: interned(Text("\"") + text) { try $0.string(text) })
     }
 
-    /// Code that creates an object when a call first needs it, and then keeps it in a slot.
+    /// Returns code that creates an object on first use in a call, and caches it in a slot.
     func interned(_ key: Text, create: @escaping Code) -> Code {
         let slot: Int = internedSlots[key] ?? newSlot()
         internedSlots[key] = slot

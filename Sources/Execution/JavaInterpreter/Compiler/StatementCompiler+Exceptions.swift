@@ -103,7 +103,7 @@ extension StatementCompiler {
     }
 
     private func protecting(_ body: Action, with cleanup: Action) -> Action {
-        // The pending result or exception waits in a slot, where the garbage collector sees it.
+        // Keep the pending result or exception in a slot, where the garbage collector sees it.
         let pending: Int = scope.newSlot()
         return Action { machine in
             var completion: Completion?

@@ -1,4 +1,4 @@
-/// How a statement ends, unless it throws. Jumps name their target by its nesting level.
+/// How a statement completes, unless it throws. Jumps identify their target by its nesting level.
 enum Completion: Equatable {
     case normal, returned
     case broke(UInt8)
@@ -22,10 +22,10 @@ struct Action {
     }
 }
 
-/// Checks statements for reachability and definite assignment, and turns them into code (Java Language Specification,
-/// chapters 14 and 16).
+/// Checks statements for reachability and definite assignment, and compiles them to closures (Java Language
+/// Specification, chapters 14 and 16).
 final class StatementCompiler {
-    /// What `break` and `continue` can leave.
+    /// A target of `break` or `continue`.
     enum Target: Equatable {
         case loop, `switch`
         case label(String, isOnLoop: Bool)
@@ -114,7 +114,7 @@ final class StatementCompiler {
         jumps.removeAll { $0.completion == completion }
     }
 
-    /// Ends the innermost target, whose code is `action`.
+    /// Closes the innermost target, whose code is `action`.
     func closeTarget(_ action: Action) -> Action {
         targets.removeLast()
         let exit: Completion = .broke(UInt8(targets.count))

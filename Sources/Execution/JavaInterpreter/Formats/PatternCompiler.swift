@@ -1,4 +1,4 @@
-/// Compiles the common part of Java's regular expressions, and refuses the rest as unsupported.
+/// Compiles the commonly used subset of Java's regular expressions, and rejects the rest as unsupported.
 final class PatternCompiler {
     private typealias Program = [PatternObject.Instruction]
 
@@ -79,7 +79,7 @@ final class PatternCompiler {
         try machine.spend(8 * (body.count + 1) * (most ?? least + 1))
         var code: Program = []
         func skip(_ distance: Int) { code.append(isLazy ? .fork(distance, 1) : .fork(1, distance)) }
-        // Java ends the repetition at a round that matches nothing, even a required one. That shows only with a choice.
+        // Java ends a repetition at an iteration that matches nothing, even a required one. Only a fork reveals that.
         let checksRounds: Bool = most != 1 && body.contains { if case .fork = $0 { true } else { false } }
         let roundLength: Int = body.count + (checksRounds ? 2 : 0)
         let optionalLength: Int = most.map { ($0 - least) * (roundLength + 1) } ?? body.count + 4
@@ -141,7 +141,7 @@ final class PatternCompiler {
         return set
     }
 
-    /// A character, or an escape such as `\d`.
+    /// Parses a character, or an escape such as `\d`.
     private func member() throws -> [ClosedRange<Int>] {
         let isEscaped: Bool = take("\\")
         guard index < source.count else { throw malformed("Unexpected end") }

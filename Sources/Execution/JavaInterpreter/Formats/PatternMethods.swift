@@ -47,7 +47,7 @@ enum PatternMethods {
         },
     ]
 
-    /// A matcher for the pattern in the first argument.
+    /// Creates a matcher for the pattern in the first argument.
     private static func start(_ call: Call, on index: Int) throws -> MatcherObject {
         try MatcherObject(PatternObject(call.text(0), on: call.machine), call.text(index))
     }
@@ -81,7 +81,7 @@ private final class MatcherObject: JavaObject {
 
     func group(_ number: Int) throws -> Text? { try range(number).map { Text(text[$0]) } }
 
-    /// `replaceFirst|replaceAll`.
+    /// Implements `replaceFirst` and `replaceAll`.
     func replace(with template: Text, _ call: Call) throws -> Value {
         var (result, copied): (Text, Int) = ([], 0)
         next = 0

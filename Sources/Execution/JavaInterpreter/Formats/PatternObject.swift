@@ -1,6 +1,6 @@
-/// A compiled regular expression. It backtracks on a stack in the heap and charges for every instruction.
+/// A compiled regular expression. It backtracks on a heap-allocated stack, and charges steps for every instruction.
 final class PatternObject: JavaObject {
-    /// Distances are relative, so that code can be copied for a counted repetition.
+    /// Jump distances are relative, so that code can be copied for a counted repetition.
     enum Instruction {
         case character(CharacterClass)
         /// Continues at the first distance, and at the second if that fails.
@@ -8,7 +8,7 @@ final class PatternObject: JavaObject {
         case jump(Int)
         /// Stores the position in a register.
         case save(Int)
-        /// Leaves a repetition whose round has matched nothing since the register was saved.
+        /// Exits a repetition whose iteration has matched nothing since the register was saved.
         case jumpIfEmpty(register: Int, Int)
         /// One of `^`, `$`, `z`, `b` and `B`.
         case anchor(Unicode.Scalar)

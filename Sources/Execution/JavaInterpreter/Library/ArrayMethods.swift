@@ -1,4 +1,4 @@
-/// `Arrays`.
+/// The methods of `java.util.Arrays`.
 enum ArrayMethods {
     private static let primitives: StaticString = "boolean byte short char int long float double"
     private static let all: StaticString = "boolean byte short char int long float double Object"

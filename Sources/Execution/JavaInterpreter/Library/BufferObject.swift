@@ -79,7 +79,7 @@ final class BufferObject: JavaObject {
         return left.count - right.count
     }
 
-    /// The bytes at an index, or else the next ones.
+    /// Returns the range of `count` bytes at `index`, or else at the current position, which it advances.
     private func claim(_ count: Int, at index: Int?, _ failure: JavaClass) throws -> Range<Int> {
         if let index { return try Raised.range(index, index + count, count: limit, .indexOutOfBounds) }
         guard count <= limit - position else { throw Raised(failure) }

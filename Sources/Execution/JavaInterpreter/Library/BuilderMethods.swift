@@ -68,7 +68,7 @@ final class JoinerObject: JavaObject {
     private let separator: Text
     private let suffix: Text
     private var text: Text
-    /// Nil once it has an element.
+    /// Nil once an element has been added.
     private var emptyText: Text?
 
     private init(_ separator: Text, prefix: Text, suffix: Text) {

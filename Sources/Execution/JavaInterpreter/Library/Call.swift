@@ -7,7 +7,7 @@ struct Call {
     unowned(unsafe) let method: Method
     var arguments: SIMD8<Value> = SIMD8<Value>()
 
-    /// The caller keeps the machine and the method alive.
+    /// The caller must keep the machine and the method alive.
     init(machine: Machine, method: Method, this: Value = .null) {
         self.machine = machine
         self.method = method
@@ -32,7 +32,7 @@ struct Call {
     @inline(never) var operandType: Primitive { method.parameters.first?.primitive ?? .int }
     @inline(never) var resultType: Primitive { method.result.unboxed ?? .int }
 
-    /// An argument that only some overloads have.
+    /// Returns an argument that only some overloads have, or nil.
     @inline(never) func optional(_ index: Int) -> Value? { index < count ? self[index] : nil }
 
     @inline(never)
@@ -42,7 +42,7 @@ struct Call {
 
     @inline(never) func text(_ index: Int = receiver) throws -> Text { try machine.text(self[index]) }
 
-    /// A text, for work that is slow for each character.
+    /// Returns a string argument, charging `stepsEach` per character for slow operations.
     @inline(never)
     func text(_ index: Int = receiver, stepsEach: Int) throws -> Text {
         let text: Text = try text(index)
@@ -67,7 +67,7 @@ struct Call {
             ?? collection(index).elements(on: machine)
     }
 
-    /// An argument as `String.valueOf` shows it.
+    /// Formats an argument as `String.valueOf` does.
     @inline(never)
     func described(_ index: Int) throws -> Text {
         let type: JavaType = method.parameters[index]

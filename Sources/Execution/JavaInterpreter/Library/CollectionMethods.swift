@@ -48,12 +48,12 @@ enum CollectionMethods {
         },
         Native("boolean retainAll|removeAll(Collection<?>)") { call in
             var other: CollectionObject = try call.collection(0)
-            // The larger one decides what is equal, which matters for a sorted set of decimals.
+            // The larger collection defines equality, which matters for a sorted set of decimals.
             if call.variant.isTrue, let set = try keyed(call.collection()), set.count > other.count {
                 let removedCount: Int = try call.elements(0).count { try set.remove($0, on: call.machine) != nil }
                 return (removedCount > 0).value
             }
-            // It may be a sublist of the receiver, which the first removal would invalidate.
+            // The argument may be a sublist of the receiver, which the first removal would invalidate.
             if other.type == .list { other = ListObject(.list, try call.elements(0)) }
             return try remove(call, onlyFirst: false) {
                 try other.contains($0, on: call.machine) == call.variant.isTrue
@@ -150,7 +150,7 @@ enum CollectionMethods {
         Native("static boolean addAll(Collection<T>, T...)") { try add($0.elements(1), to: $0.collection(0), $0) },
     ]
 
-    /// A stable sort in natural order, or in reverse if the argument at `comparator` says so.
+    /// Sorts stably in natural order, or in reverse if the argument at index `comparator` specifies that.
     static func sorted(_ values: [Value], as primitive: Primitive? = nil, comparator: Int, _ call: Call) throws
         -> [Value]
     {

@@ -67,7 +67,7 @@ enum ContextMethods {
         return .userDefined(type, isMultiCell: false)
     }
 
-    /// Reads a type from a text without spaces; nil if it is malformed.
+    /// Parses a CQL type from text without spaces. Returns nil if it is malformed.
     private static func parseType(_ text: Text, _ index: inout Int, _ call: Call) throws -> CQLType? {
         try call.machine.descend()
         defer { call.machine.ascend() }

@@ -75,7 +75,7 @@ final class DateObject: JavaObject {
         },
     ]
 
-    /// Milliseconds since 1970 for a `Date`, else days.
+    /// Milliseconds since the Unix epoch for a `Date`; days otherwise.
     private(set) var time: Int
 
     init(_ type: JavaClass, _ time: Int) {

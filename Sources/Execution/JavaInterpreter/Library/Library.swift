@@ -2,9 +2,9 @@ import Synchronization
 
 /// The implementation of library members, with their Java signatures.
 ///
-/// Signatures are separated by semicolons. `a|b` gives several names, `new` is a constructor, and one without
+/// Signatures are separated by semicolons. `a|b` gives several names, `new` is a constructor, and a signature without
 /// parentheses is a field. `Self` is the class. `E`, `K` and `V` are its type parameters, and `T` and `U` the method's.
-/// `P` stands for each of `types` in turn, or in a box for its primitive type.
+/// `P` represents each of `types` in turn or, in a box class, its primitive type.
 final class Native: Sendable {
     enum Trait {
         case plain, readsClock, usesRandomness
@@ -82,7 +82,7 @@ enum Library {
     /// The members of each class by name. A class is parsed when a body first uses it.
     private static let parsed: Mutex<[JavaClass: [String: [Method]]]> = Mutex([:])
 
-    /// The members with a name, the class's own before inherited ones.
+    /// Returns the members with a name, the class's own before inherited ones.
     static func members(_ name: String, of type: JavaClass) throws -> [Method] {
         try type.ancestors.flatMap { try members(of: $0)[name] ?? [] }
     }

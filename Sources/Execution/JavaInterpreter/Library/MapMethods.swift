@@ -1,4 +1,4 @@
-/// Maps, and what sets have beyond `Collection`.
+/// The methods of maps, and those that sets add to `Collection`.
 enum MapMethods {
     static func natives(of type: JavaClass) -> [[Native]] {
         switch type {

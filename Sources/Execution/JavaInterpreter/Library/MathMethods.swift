@@ -1,6 +1,6 @@
 import Primitives
 
-/// `Math`.
+/// The methods of `java.lang.Math`.
 enum MathMethods {
     static let math: [Native] = [
         Native("static double PI") { _ in Double.pi.value },
@@ -63,14 +63,14 @@ enum MathMethods {
         Native("static int toIntExact(long)") { try exact(($0[0], false), $0) },
     ]
 
-    /// `min|max`.
+    /// Implements `min` and `max`.
     static func extreme(_ call: Call) -> Value {
         let type: Primitive = call.operandType
         if type.isFloatingPoint, call[0].double.isNaN || call[1].double.isNaN { return Double.nan.value }
         return (type.compare(call[0], call[1]) > 0) == call.variant.isTrue ? call[0] : call[1]
     }
 
-    /// The argument of a function that sums a series.
+    /// Returns the argument, and charges for a function that sums a series.
     private static func operand(_ call: Call) throws -> Double {
         try call.spend(60)
         return call[0].double

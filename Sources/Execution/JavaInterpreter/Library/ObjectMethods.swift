@@ -53,7 +53,7 @@ enum ObjectMethods {
         }
     }
 
-    /// `String.valueOf`, which returns a string itself.
+    /// Implements `String.valueOf`, which returns a string argument unchanged.
     static func string(of value: Value, _ call: Call) throws -> Value {
         call.machine.isInstance(value, of: .string) ? value : try call.string(call.machine.describe(value))
     }

@@ -95,7 +95,7 @@ final class RecordObject: JavaObject {
         }
     }
 
-    /// The field that the first argument selects. It must have the type that the method and its class arguments name.
+    /// Returns the field selected by the first argument. Its type must match the method and its class arguments.
     private static func field(_ call: Call, as declared: JavaType) throws -> (RecordObject, Int) {
         let record: RecordObject = try call.object(RecordObject.self)
         var index: Int = call[0]

@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// A `UUID`, an `InetAddress` or a `Duration`, which is kept as its valid serialized form.
+/// A `UUID`, an `InetAddress` or a `Duration`, stored as its validated serialized bytes.
 final class SerializedObject: JavaObject {
     static let uuid: [Native] = [
         Native("new(long, long)") {

@@ -1,6 +1,6 @@
 /// `String` and `CharSequence`.
 enum StringMethods {
-    /// Only locales that change nothing in the supported methods.
+    /// Only the locales that do not affect the supported methods.
     static let locale: [Native] = [
         Native("static Locale ROOT|ENGLISH|US") {
             try $0.new(ConstantObject(.locale, name: ["", "en", "en_US"][$0.variant]))
@@ -20,7 +20,7 @@ enum StringMethods {
         },
     ]
 
-    /// What strings and builders share.
+    /// The methods shared by strings and builders.
     static let searches: [Native] = [
         Native("int indexOf|lastIndexOf(String); int indexOf|lastIndexOf(String, int)") {
             try search($0, for: $0.text(0))
@@ -90,10 +90,10 @@ enum StringMethods {
         Native("String replace(CharSequence, CharSequence)") { try replace($0, $0.text(0), with: $0.text(1)) },
     ]
 
-    /// The receiver's text, at no charge.
+    /// Returns the receiver's text without charging steps.
     private static func content(_ call: Call) throws -> Text { try call.object(TextObject.self).text }
 
-    /// Makes each encoded surrogate one invalid byte, because Java decodes it to one replacement character.
+    /// Replaces each encoded surrogate with one invalid byte, because Java decodes it to one replacement character.
     private static func collapsingSurrogates(_ bytes: [UInt8]) -> [UInt8] {
         guard bytes.contains(0xED) else { return bytes }
         var (result, rest): ([UInt8], ArraySlice<UInt8>) = ([], bytes[...])
@@ -105,7 +105,7 @@ enum StringMethods {
         return result
     }
 
-    /// A text whose case is about to change, which is slow beyond ASCII.
+    /// Returns a string for case conversion, charging extra for non-ASCII text, which is slow to convert.
     private static func cased(_ call: Call, _ index: Int = Call.receiver) throws -> Text {
         try call.text(index, stepsEach: call.text(index).allSatisfy { $0 < 128 } ? 0 : 20)
     }

@@ -7,7 +7,7 @@ enum Rounding: Int {
 
 /// The exact arithmetic of `BigInteger` and `BigDecimal`. Each operation is charged before it runs.
 ///
-/// The operators of `DecimalValue` do not serve, because they round as CQL does.
+/// The operators of `DecimalValue` cannot be used, because they round as CQL does.
 struct BigMath {
     static let maximumBitCount: Int = 8 * ValueValidator.maximumIntegerByteCount
 
@@ -116,7 +116,7 @@ struct BigMath {
         guard digitCount > 0 else {
             throw Raised(.arithmetic, "Non-terminating decimal expansion; no exact representable decimal result.")
         }
-        // One more digit stands for the remainder.
+        // Append a digit that represents the nonzero remainder.
         let marked: BigInteger = try shifted(whole, by: 1) + BigInteger(whole.isNegative ? -1 : 1)
         return try rounded(DecimalValue(marked, scale: preferred + shift + 1), digitCount: digitCount, rounding)
     }

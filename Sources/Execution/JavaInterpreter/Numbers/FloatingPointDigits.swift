@@ -2,13 +2,13 @@ import DataModel
 
 /// The decimal digits that Java 11 and 17 print for a float or double: 0.d₁d₂… × 10^exponent.
 ///
-/// They are not always the shortest, so `JavaText.double` does not serve: `9e9f / 0.1f` is 8.9999991E10 (JDK-4511638).
+/// They are not always the shortest, so `JavaText.double` cannot be used: `9e9f / 0.1f` is 8.9999991E10 (JDK-4511638).
 /// The method is that of Steele and White, "How to print floating-point numbers accurately", with the margins of those
 /// releases.
 struct FloatingPointDigits {
     private var digits: [UInt8] = []
     private(set) var exponent: Int = 0
-    /// Java prints two digits at least in scientific notation.
+    /// Java prints at least two digits in scientific notation.
     private let isForFormatter: Bool
 
     var text: String { String(decoding: digits.map { $0 &+ 48 }, as: UTF8.self) }
@@ -77,7 +77,7 @@ struct FloatingPointDigits {
         while digits.last == 0 { digits.removeLast() }
     }
 
-    /// Java works in machine integers here, and their overflow shows in the digits.
+    /// Java uses machine integers here, and their overflow affects the digits.
     private mutating func generate(rest first: Int, unit: Int, margin firstMargin: Int, in type: Primitive) {
         var (rest, margin, isFirst): (Int, Int, Bool) = (first, firstMargin, true)
         while true {

@@ -1,4 +1,4 @@
-/// Reads numbers, as literals and as the `parse` methods do.
+/// Parses numeric literals, and the arguments of Java's `parse` methods.
 enum NumberSyntax {
     /// - Parameter isNegated: whether a minus precedes it, which allows the magnitude of the smallest integer.
     static func literal(_ spelling: String, isNegated: Bool) -> (Primitive, Value)? {

@@ -30,7 +30,7 @@ enum Operator: String {
         }
     }
 
-    /// The type in which the operator calculates; nil if it is undefined for these operands.
+    /// Returns the type in which the operator is evaluated; nil if it is undefined for these operands.
     func operandType(_ left: Primitive, _ right: Primitive) -> Primitive? {
         if left == .boolean || right == .boolean {
             return left == right && (family == .bitwise || family == .equality) ? .boolean : nil

@@ -103,7 +103,7 @@ enum Transcendental {
         return one.times(one).plus(other.times(other)).root.high * scale
     }
 
-    /// The sine of the angle plus a number of right angles.
+    /// Returns the sine of `angle` plus `quarterTurns` × π/2.
     static func sin(_ angle: Double, quarterTurns: Int) -> Double {
         guard angle.isFinite else { return .nan }
         if angle == 0, quarterTurns == 0 { return angle }
@@ -135,12 +135,12 @@ enum Transcendental {
         return Double(signOf: rise, magnitudeOf: angle(Wide(up), Wide(across)).high)
     }
 
-    /// A polynomial with every `step`th coefficient from `first` on.
+    /// Evaluates a polynomial with every `step`th coefficient, starting at `first`.
     @inline(never)
     private static func series(_ argument: Wide, _ coefficients: [Wide], first: Int = 0, step: Int = 1) -> Wide {
         var sum = Wide(0)
         for index in stride(from: coefficients.count - step + first, through: 0, by: -step) {
-            // The late terms are too small to need the precision.
+            // The high-order terms are too small to need the extended precision.
             sum =
                 index > 8
                 ? Wide(sum.high * argument.high + coefficients[index].high)
@@ -171,7 +171,7 @@ enum Transcendental {
         return turns & 2 == 0 ? value : value.negated
     }
 
-    /// Splits an angle into right angles and a rest of at most half of one.
+    /// Reduces an angle to a remainder of at most π/4 in magnitude, and a multiple of π/2.
     private static func reduce(_ angle: Double) -> (Wide, Int) {
         if angle.magnitude <= largeAngle {
             let turns: Double = (angle / halfPi.high).rounded()
@@ -190,7 +190,7 @@ enum Transcendental {
         return angle < 0 ? (wide.negated, -count) : (wide, count)
     }
 
-    /// The direction of a point in the upper half-plane.
+    /// Returns the polar angle of a point in the upper half-plane.
     private static func angle(_ rise: Wide, _ run: Wide) -> Wide {
         if run.high < 0 { return halfPi.plus(halfPi).plus(angle(rise, run.negated).negated) }
         if rise.high > run.high { return halfPi.plus(angle(run, rise).negated) }

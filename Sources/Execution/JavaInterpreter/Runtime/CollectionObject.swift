@@ -1,4 +1,4 @@
-/// Anything that has elements. The defaults are those of an empty, unmodifiable collection.
+/// The base class of collections. The defaults are those of an empty, unmodifiable collection.
 class CollectionObject: JavaObject {
     var count: Int { 0 }
     /// Changes with each structural modification, so that iterators fail fast.

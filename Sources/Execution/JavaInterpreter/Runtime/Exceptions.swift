@@ -1,4 +1,4 @@
-/// An exception from an operator or the library. It gets an object only if the body catches it.
+/// An exception from an operator or the library. It becomes a heap object only if the body catches it.
 struct Raised: Error {
     let type: JavaClass
     let message: String?
@@ -49,7 +49,7 @@ extension Machine {
     /// A message must fit into an error frame.
     private static let maximumMessageLength: Int = 4_096
 
-    /// The exception object of an error. Rethrows what a body may not catch, such as an exceeded limit.
+    /// Returns the exception object for an error. Rethrows errors that a body may not catch, such as an exceeded limit.
     func catchable(_ error: any Error) throws -> Value {
         if error is JavaFailure { throw error }
         try spend(150)
@@ -60,7 +60,7 @@ extension Machine {
             ExceptionObject(raised.type, message: raised.message.map { try string(Text($0)) } ?? .null, cause: .null))
     }
 
-    /// What the caller is told about an error that ended a call.
+    /// Converts the error that ended a call into the failure reported to the caller.
     func failure(_ error: any Error) -> JavaFailure {
         if let failure = error as? JavaFailure { return failure }
         let (type, message): (JavaClass, Text?)

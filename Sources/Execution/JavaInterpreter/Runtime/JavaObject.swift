@@ -1,4 +1,4 @@
-/// An object on the heap of a `Machine`. A method that returns nil has the behaviour of `java.lang.Object`.
+/// An object on the heap of a `Machine`. A method returns nil to get the behavior of `java.lang.Object`.
 class JavaObject {
     let type: JavaClass
 
@@ -32,7 +32,7 @@ class JavaObject {
 final class BoxObject: JavaObject {
     let value: Value
     let primitive: Primitive
-    /// Whether Java takes it from the cache of small values, which makes equal boxes identical.
+    /// Whether it comes from Java's cache of small values, which makes equal boxes identical.
     let isCached: Bool
 
     init(_ value: Value, _ primitive: Primitive, isCached: Bool) {

@@ -7,7 +7,7 @@ final class ListObject: CollectionObject {
     }
 
     private let storage: Storage
-    /// The reference to what a view shows.
+    /// For a view, the handle of the underlying array or list.
     private let source: Value
     private let viewDepth: Int
     private let isModifiable: Bool

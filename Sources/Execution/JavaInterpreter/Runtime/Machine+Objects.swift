@@ -42,7 +42,7 @@ extension Machine {
     @inline(never)
     func string(_ text: Text) throws -> Value { try new(TextObject(.string, text)) }
 
-    /// The content of a string or builder. It charges for one pass over it.
+    /// Returns the content of a string or builder, and charges for one pass over it.
     @inline(never)
     func text(_ reference: Value) throws -> Text {
         let text: Text = try object(reference, as: TextObject.self).text

@@ -57,7 +57,7 @@ final class Machine {
         remainingStepCount -= stepCount
     }
 
-    /// Checks that so many more bytes would fit, before they are allocated.
+    /// Checks that `more` additional bytes would fit, before they are allocated.
     @inline(never)
     func expect(byteCount more: Int) throws {
         guard more <= context.limits.byteCount - byteCount else {
@@ -65,7 +65,7 @@ final class Machine {
         }
     }
 
-    /// Accounts for bytes that an object holds from now on.
+    /// Adds bytes that an object now holds to the memory usage.
     @inline(never)
     func reserve(byteCount more: Int) throws {
         try expect(byteCount: more)
@@ -73,7 +73,7 @@ final class Machine {
         byteCount += more
     }
 
-    /// Enters a value inside a value.
+    /// Enters a nested value, enforcing the depth limit.
     func descend() throws {
         guard depth < JavaLimits.valueDepth else { throw Machine.exceeded(JavaLimits.valueDepth, "levels of nesting") }
         try spend(4)

@@ -1,7 +1,7 @@
-/// A map, or a set as the keys of a map.
+/// A map, or a set stored as the keys of a map.
 ///
-/// Clients see the iteration order, so a hash table has the same buckets as Java's `HashMap`. Only the order within a
-/// bucket of more than eight keys differs, which Java turns into a tree. A sorted map is one bucket in key order.
+/// Clients see the iteration order, so a hash table has the same buckets as Java's `HashMap`. The order differs only
+/// within a bucket of more than eight keys, which Java turns into a tree. A sorted map is one bucket in key order.
 final class MapObject: CollectionObject {
     var isModifiable: Bool = true
     var isReversed: Bool = false
@@ -46,7 +46,7 @@ final class MapObject: CollectionObject {
         return place.isFound ? buckets[place.bucket][place.index] : nil
     }
 
-    /// The entry of a key. A new one has the value null.
+    /// Returns the entry of a key, inserting one with the value null if needed.
     func insert(_ key: Value, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
         if buckets.isEmpty { try resize(to: initialBucketCount ?? 16, on: machine) }

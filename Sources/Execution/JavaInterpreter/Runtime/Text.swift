@@ -54,7 +54,7 @@ extension Text {
         return Text(self[first...last])
     }
 
-    /// The unit at an index, for comparing with literals; NUL outside the text.
+    /// Returns the code unit at an index, for comparison with literals; NUL if the index is out of bounds.
     @inline(never)
     func scalar(_ index: Int) -> Unicode.Scalar { index >= 0 && index < count ? self[index].scalar : "\0" }
 

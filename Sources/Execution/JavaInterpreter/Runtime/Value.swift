@@ -1,5 +1,5 @@
-/// Any Java value, in one word. Its static type says how to read it: an integer is sign-extended, a boolean is 0 or 1,
-/// a float or double is the bits of a double, and a reference is a handle into the heap of a `Machine`.
+/// Any Java value, in one word. Its static type determines the representation: an integer is sign-extended, a boolean
+/// is 0 or 1, a float or double is the bits of a double, and a reference is a handle into the heap of a `Machine`.
 typealias Value = Int
 
 extension Value {

@@ -12,7 +12,7 @@ final class ValueCodec: Sendable {
     let primitive: Primitive?
     /// The number of codecs in this tree.
     let nodeCount: Int
-    /// Whether a call created it, so that it counts towards the call's memory.
+    /// Whether a call created the codec, so that it counts toward the call's memory.
     let isTemporary: Bool
     private let isBoxed: Bool
 
@@ -55,7 +55,7 @@ final class ValueCodec: Sendable {
         }
     }
 
-    /// Nil for null, and for an empty value of a type in which that has no meaning.
+    /// Decodes an argument. Returns nil for null, and for an empty value of a type that gives it no meaning.
     func argument(_ bytes: [UInt8]?, on machine: Machine) throws -> Value? {
         guard let bytes, !bytes.isEmpty || javaClass == .string || javaClass == .byteBuffer else { return nil }
         guard let primitive else { return try machine.new(object(bytes, on: machine)) }
@@ -165,7 +165,7 @@ final class ValueCodec: Sendable {
         }
     }
 
-    /// The elements of a collection; for a map, keys and values in turn.
+    /// Returns the elements of a collection; for a map, alternating keys and values.
     func members(of value: Value, on machine: Machine) throws -> [Value] {
         guard javaClass == .map else {
             return try machine.object(value, as: CollectionObject.self).elements(on: machine)

@@ -1,4 +1,4 @@
-/// A place in a body.
+/// A source location in a body.
 struct Position {
     var line: Int = 1
     var column: Int = 1

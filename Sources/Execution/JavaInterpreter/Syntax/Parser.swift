@@ -10,7 +10,7 @@ final class Parser {
     private var lexemes: [Lexeme]
     private(set) var index: Int = 0
     private var depth: Int = 0
-    /// Further names, for the signatures of the library.
+    /// Additional type names, for parsing library signatures.
     private let aliases: [String: JavaType]
 
     init(_ source: String, aliases: [String: JavaType] = [:]) throws {
@@ -62,7 +62,7 @@ final class Parser {
 
     // MARK: Types
 
-    /// The distance to the end of what looks like a type at distance `start`.
+    /// Looks ahead from offset `start`, and returns the offset after what appears to be a type; nil if there is none.
     func typeEnd(from start: Int) -> Int? {
         guard isTypeName(at: start) else { return nil }
         var end: Int = start + 1

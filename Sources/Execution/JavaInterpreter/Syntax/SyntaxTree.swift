@@ -1,4 +1,4 @@
-/// An expression as it was written.
+/// An expression node of the syntax tree.
 final class Expression {
     enum Kind {
         case primitive(Primitive, Value)
@@ -47,7 +47,7 @@ final class Expression {
     }
 }
 
-/// A statement as it was written.
+/// A statement node of the syntax tree.
 final class Statement {
     struct Declarator {
         let name: String
@@ -81,7 +81,7 @@ final class Statement {
         case block([Statement])
         case declaration([Declarator])
         case expression(Expression)
-        /// A whole chain of `else if`, so that its length is not a depth.
+        /// A whole `else if` chain, so that its length does not count as nesting depth.
         case `if`([Expression], [Statement], otherwise: Statement?)
         case loop(Loop, Statement)
         case forEach(Declarator, Expression, Statement)
@@ -95,7 +95,7 @@ final class Statement {
 
     let kind: Kind
     let position: Position
-    /// What a body, or one round of a loop, is charged: about a step for each operator in it.
+    /// The steps charged for a body, or for one loop iteration: about one per operator.
     let stepCount: Int
 
     init(_ kind: Kind, at position: Position, lexemeCount: Int = 0) {

@@ -55,7 +55,7 @@ enum JavaType: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// The most steps that comparing or joining it with another type takes: each level compares those below it again.
+    /// An upper bound on the steps to compare or join it with another type: each level compares those below it again.
     var comparisonStepCount: Int {
         let levelCount: Int = depth
         return size * (8 + levelCount * levelCount)

@@ -2,7 +2,7 @@
 enum Primitive: String, CaseIterable {
     case boolean, byte, short, char, int, long, float, double
 
-    /// The default compares the raw strings.
+    /// The default implementation would compare the raw strings.
     static func == (left: Primitive, right: Primitive) -> Bool { left.rank == right.rank }
     static func != (left: Primitive, right: Primitive) -> Bool { left.rank != right.rank }
 
@@ -70,7 +70,7 @@ enum Primitive: String, CaseIterable {
         return target == .long ? whole : target.wrap(Int(Int32(clamping: whole)))
     }
 
-    /// The serialized form as a signed number. All NaNs have the same.
+    /// Returns the serialized bits as a signed integer. All NaNs have the same bits.
     func bits(of value: Value) -> Int {
         switch self {
         case .float: value.double.isNaN ? 0x7FC0_0000 : Int(Float(value.double).bitPattern).int
@@ -87,7 +87,7 @@ enum Primitive: String, CaseIterable {
         }
     }
 
-    /// The `compare` method of the box.
+    /// Implements the box class's `compare` method.
     func compare(_ left: Value, _ right: Value) -> Int {
         if bitCount < 32 { return left - right }
         if isFloatingPoint, left.double < right.double { return -1 }
