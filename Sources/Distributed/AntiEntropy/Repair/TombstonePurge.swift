@@ -1,5 +1,5 @@
 import Coordination
-import DataModel
+package import DataModel
 package import Primitives
 package import Storage
 
@@ -17,14 +17,10 @@ package struct TombstonePurge: Hashable, Sendable {
     }
 
     package var mode: Mode
-    /// `gc_grace_seconds`.
-    package var graceSeconds: Int64
+    package var grace: GracePeriod
     /// How long after its timestamp a write may still reach a replica (`propagation_delay_in_seconds`). A repair
     /// vouches only for writes that are at least this much older than its cut.
     package var propagationDelaySeconds: Int64
-
-    /// Tombstones from before this second outlived a former, shorter grace period.
-    package var graceFloorSeconds: Int64 = .min
 
     package static let standardPropagationDelaySeconds: Int64 = PropagationDelay.defaultSeconds
 
@@ -33,7 +29,7 @@ package struct TombstonePurge: Hashable, Sendable {
         propagationDelaySeconds: Int64 = TombstonePurge.standardPropagationDelaySeconds
     ) {
         self.mode = mode
-        self.graceSeconds = graceSeconds
+        self.grace = GracePeriod(seconds: graceSeconds)
         self.propagationDelaySeconds = propagationDelaySeconds
     }
 
@@ -42,7 +38,7 @@ package struct TombstonePurge: Hashable, Sendable {
     ///   - isReplicated: whether the table has replicas on other nodes.
     package init(_ options: [String: String], graceSeconds: Int64, isReplicated: Bool) {
         self.mode = options["mode"].flatMap { Mode(rawValue: $0) } ?? (isReplicated ? .repair : .timeout)
-        self.graceSeconds = graceSeconds
+        self.grace = GracePeriod(seconds: graceSeconds)
         self.propagationDelaySeconds = PropagationDelay.seconds(in: options)
     }
 
@@ -55,10 +51,10 @@ package struct TombstonePurge: Hashable, Sendable {
     /// - Parameter watermark: the latest watermark among the replicas.
     package func comparisonStart(nowSeconds: Int64, watermark: Int64 = .max) -> Int64 {
         switch mode {
-        case .timeout: nowSeconds - graceSeconds + TombstonePurge.clockSlackSeconds
+        case .timeout: grace.start(at: nowSeconds) + TombstonePurge.clockSlackSeconds
         // A repair must spread a tombstone for as long as an older hint can still be delivered, and at least once: read
         // repair can copy a row that it shadows to a replica that has already been compared.
-        case .repair: min(watermark, nowSeconds - graceSeconds - TombstonePurge.clockSlackSeconds)
+        case .repair: min(watermark, grace.start(at: nowSeconds) - TombstonePurge.clockSlackSeconds)
         case .immediate: nowSeconds + TombstonePurge.clockSlackSeconds
         case .disabled: HashFrame.hashesAll
         }
@@ -66,8 +62,8 @@ package struct TombstonePurge: Hashable, Sendable {
 
     /// Tombstones from before this second may have been purged somewhere, under these options or under former ones.
     package func purgedBefore(nowSeconds: Int64) -> Int64 {
-        let present: Int64 = mode == .immediate ? nowSeconds : nowSeconds - graceSeconds
-        return max(present, min(graceFloorSeconds, nowSeconds)) + TombstonePurge.clockSlackSeconds
+        let start: Int64 = mode == .immediate ? nowSeconds : grace.flooredStart(at: nowSeconds, roundingFloorUp: false)
+        return start + TombstonePurge.clockSlackSeconds
     }
 
     /// Returns the purge rule for a compaction that starts now, or nil if the grace period alone decides.
@@ -78,18 +74,18 @@ package struct TombstonePurge: Hashable, Sendable {
     ) -> PurgeStart? {
         if mode == .disabled || watermarks.holds.isHeld(table, nowSeconds: nowSeconds) { return { _, _ in .min } }
         if mode == .timeout, ranges.pending.isEmpty { return nil }
-        let (mode, grace): (Mode, Int64) = (mode, graceSeconds)
+        let (mode, grace): (Mode, GracePeriod) = (mode, grace)
         // `ranges` and the holds are those of this moment, and may not protect what a later repair verifies.
         let initial: RepairWatermarks.Snapshot = watermarks.snapshot(of: table)
         return { tokens, now in
             if ranges.pending.intersects(tokens) { return .min }
             if mode == .immediate { return now + 1 }
-            guard mode == .repair, ranges.shared.intersects(tokens) else { return now - grace }
+            guard mode == .repair, ranges.shared.intersects(tokens) else { return grace.start(at: now) }
             let watermark: Int64 = min(
                 initial.watermark(tokens: tokens, among: ranges.shared),
                 watermarks.watermark(table: table, tokens: tokens, among: ranges.shared))
             // A watermark in the future was recorded while this node's clock was ahead, and proves nothing.
-            return watermark > now ? .min : min(now - grace, watermark)
+            return watermark > now ? .min : min(grace.start(at: now), watermark)
         }
     }
 

@@ -49,7 +49,7 @@ extension FeedReader {
         let seconds: Int64 = quorum.shard.replica.trustedSeconds
         let wanted: PageRequest = PageRequest(
             table: base.id, command: command, nowSeconds: seconds,
-            graceStart: seconds - Int64(base.options.gcGraceSeconds), rowLimit: request.limit)
+            graceStart: base.options.graceStart(at: seconds), rowLimit: request.limit)
         let policy: ReadPolicy = ReadPolicy(
             speculation: SpeculativeRetry(base.options.speculativeRetry), repairs: false)
         return try await quorum.shard.reads.page(

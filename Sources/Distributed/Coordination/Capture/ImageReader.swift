@@ -33,7 +33,7 @@ package struct ImageReader {
         repeat {
             let request: PageRequest = PageRequest(
                 table: table.id, command: command, nowSeconds: now,
-                graceStart: now - Int64(table.options.gcGraceSeconds), rowLimit: ImageReader.rowLimit)
+                graceStart: table.options.graceStart(at: now), rowLimit: ImageReader.rowLimit)
             let page: MergedPage = try await shard.reads.page(
                 request, try shard.view.plan(for: replication, token), .quorum, policy,
                 timeoutMilliseconds: timeoutMilliseconds)

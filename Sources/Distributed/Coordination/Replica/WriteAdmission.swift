@@ -182,10 +182,8 @@ final class WriteAdmission {
     /// Returns the time before which tombstones may have outlived the current or a former grace period, in microseconds
     /// since 1970.
     private func graceStart(of table: TableStore) -> Int64 {
-        let (options, now): (TableOptions, Int64) = (table.definition.options, trustedMicroseconds)
-        let floor: Int64 = options.graceFloorMicroseconds
-        // A floor in the future comes from a wrong clock.
-        return max(now &- Int64(options.gcGraceSeconds) &* 1_000_000, floor > now ? .min : floor)
+        table.definition.options.gracePeriod.flooredStart(
+            atMicroseconds: trustedMicroseconds, ignoringFutureFloor: true)
     }
 
     /// Whether a replica may have purged a tombstone that was written after a time, in microseconds since 1970.

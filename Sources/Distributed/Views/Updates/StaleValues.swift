@@ -25,9 +25,8 @@ struct StaleValues {
 
     init(_ projection: ViewProjection, table: TableStore, now: Int64) {
         let options: TableOptions = projection.base.options
-        let floor: Int64 = min(options.graceFloorMicroseconds / 1_000_000, now) + 1
         (self.projection, self.table, self.now) = (projection, table, now)
-        cutoff = options.purgesImmediately ? now + 1 : max(now - Int64(options.gcGraceSeconds), floor)
+        cutoff = options.purgesImmediately ? now + 1 : options.gracePeriod.flooredStart(at: now, roundingFloorUp: true)
     }
 
     /// Whether an update is known, without a disk read, to reveal no such values.

@@ -108,8 +108,9 @@ final class ViewDelivery: @unchecked Sendable {
         var rest: ViewBatch = batch
         rest.mutations.removeAll { mutation in
             guard let id = UUID(mutation.span.bytes), let view = node.tables.find(id) else { return true }
-            let graceStart: Int64 = replica.trustedMicroseconds - Int64(view.graceSeconds) * 1_000_000
-            return madeAt <= max(graceStart, view.graceFloor, node.parts.truncations.time(of: batch.base) ?? .min)
+            let graceStart: Int64 = GracePeriod(seconds: Int64(view.graceSeconds), floorMicroseconds: view.graceFloor)
+                .flooredStart(atMicroseconds: replica.trustedMicroseconds, ignoringFutureFloor: false)
+            return madeAt <= max(graceStart, node.parts.truncations.time(of: batch.base) ?? .min)
         }
         return rest
     }

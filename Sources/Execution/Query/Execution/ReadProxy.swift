@@ -73,7 +73,7 @@ final class ReadProxy: @unchecked Sendable {
         while let wanted = command {
             let request = PageRequest(
                 table: table.definition.id, command: wanted, nowSeconds: now,
-                graceStart: now - Int64(table.definition.options.gcGraceSeconds),
+                graceStart: table.definition.options.graceStart(at: now),
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
             // The page is in memory, so the cursor never blocks.

@@ -257,7 +257,7 @@ final class ReplicaReading: @unchecked Sendable {
         wanted.columns = nil
         var request = PageRequest(
             table: table.definition.id, command: wanted, nowSeconds: run.now,
-            graceStart: run.now - Int64(table.definition.options.gcGraceSeconds),
+            graceStart: table.definition.options.graceStart(at: run.now),
             rowLimit: min(run.wantedRowCount, sizing.rowLimit),
             byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: passed))
         request.leavesOutDead = !level.isSerial

@@ -110,7 +110,7 @@ public final class RowSlots {
     }
 
     /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
-    func graceStart(at now: Int64) -> Int64 { now &- graceSeconds }
+    func graceStart(at now: Int64) -> Int64 { GracePeriod(seconds: graceSeconds).start(at: now) }
 
     /// Returns whether the current row, which is dead, itself counts as a tombstone.
     func isTombstone(at now: Int64) throws(DecodingError) -> Bool {

@@ -69,7 +69,7 @@ extension ShardWriter {
         let read = PageRequest(
             table: id,
             command: wantsFirst ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
-            nowSeconds: now, graceStart: now - Int64(work.table.definition.options.gcGraceSeconds),
+            nowSeconds: now, graceStart: work.table.definition.options.graceStart(at: now),
             rowLimit: wantsFirst ? 1 : StoredPartition.rowLimit)
         let request = PaxosRequest(
             key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: levels.serial,

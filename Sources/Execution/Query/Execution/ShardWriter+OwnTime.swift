@@ -63,7 +63,7 @@ extension ShardWriter {
         while let wanted = command {
             let request = PageRequest(
                 table: work.table.definition.id, command: wanted, nowSeconds: now,
-                graceStart: now - Int64(work.table.definition.options.gcGraceSeconds),
+                graceStart: work.table.definition.options.graceStart(at: now),
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await proxy.page(request, plan, readLevel, work.table, deadline, trace)
             try times.add(page)

@@ -34,7 +34,7 @@ private final class FetchedRead: RowReadObserver {
     }
 
     var nowSeconds: Int64 { nowMicroseconds / 1_000_000 }
-    var graceStart: Int64 { nowSeconds - Int64(statement.table.definition.options.gcGraceSeconds) }
+    var graceStart: Int64 { statement.table.definition.options.graceStart(at: nowSeconds) }
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
         let end: RowReadEnd = end == .agreed && (try? writeReply(read)) != true ? .unsettled : end

@@ -84,7 +84,7 @@ extension ShardExecutor {
         let now: Int64 = time.wallMicroseconds / 1_000_000
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: now,
-            graceStart: now - Int64(statement.table.definition.options.gcGraceSeconds))
+            graceStart: statement.table.definition.options.graceStart(at: now))
         let question = RowReads.Question(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)

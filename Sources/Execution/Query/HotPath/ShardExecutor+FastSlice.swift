@@ -141,7 +141,7 @@ extension ShardExecutor {
         let hasStopped: Bool = run.isDone || run.isPageFull
         var asked = PageRequest(
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
-            graceStart: run.now - Int64(statement.table.definition.options.gcGraceSeconds),
+            graceStart: statement.table.definition.options.graceStart(at: run.now),
             rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
             tombstoneLimit: run.tombstones.left(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.

@@ -88,6 +88,6 @@ extension CompiledTable {
     func pageRequest(_ command: ReadCommand, nowSeconds: Int64, rowLimit: Int) -> PageRequest {
         PageRequest(
             table: definition.id, command: command, nowSeconds: nowSeconds,
-            graceStart: nowSeconds - Int64(definition.options.gcGraceSeconds), rowLimit: rowLimit)
+            graceStart: definition.options.graceStart(at: nowSeconds), rowLimit: rowLimit)
     }
 }

@@ -57,7 +57,7 @@ package struct CompactionOptions: Sendable, Equatable {
         var picks: [(share: Double, file: CompactionCandidate)] = []
         for file in files where file.statistics.tombstoneCount > 0 {
             guard file.createdSeconds &+ waitSeconds <= scene.nowSeconds else { continue }
-            let start: Int64 = file.graceStart ?? scene.nowSeconds &- scene.graceSeconds
+            let start: Int64 = file.graceStart ?? scene.grace.start(at: scene.nowSeconds)
             let share: Double = file.statistics.droppableTombstoneRatio(before: start)
             if share > tombstoneThreshold, isAlone(file, among: all) { picks.append((share, file)) }
         }

@@ -1,11 +1,10 @@
-internal import DataModel
+package import DataModel
 
 /// The context that a strategy receives in addition to the SSTables.
 package struct CompactionScene: Sendable, Equatable {
     /// Seconds since 1970.
     package var nowSeconds: Int64 = 0
-    /// The table's `gc_grace_seconds`.
-    package var graceSeconds: Int64 = 0
+    package var grace: GracePeriod = GracePeriod(seconds: 0)
     /// The approximate size of a flushed SSTable.
     package var flushByteCount: Int = 1 << 20
     /// The number of shards of the node.

@@ -36,7 +36,7 @@ extension TableStore {
     var scene: CompactionScene {
         var scene = CompactionScene()
         scene.nowSeconds = shard.maintenance.compactor.expirySeconds
-        scene.graceSeconds = Int64(definition.options.gcGraceSeconds)
+        scene.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
         scene.shardCount = shard.shardCount
         scene.isQuiet = shard.maintenance.scheduler.isQuiet
         if flushCount > 0 { scene.flushByteCount = max(scene.flushByteCount, flushedByteCount / flushCount) }
@@ -104,8 +104,8 @@ extension TableStore {
         if isOrphan { return .min }
         // The rows that fill an incomplete range may be older than its tombstones.
         if incompleteRanges.intersects(tokens) { return .min }
-        return shard.maintenance.compactor.purgeRule?(definition)?(tokens, now) ?? now
-            - Int64(definition.options.gcGraceSeconds)
+        return shard.maintenance.compactor.purgeRule?(definition)?(tokens, now)
+            ?? definition.options.graceStart(at: now)
     }
 
     /// Returns the fully expired SSTables, which have only purgeable data and shadow nothing in those that remain.
@@ -175,7 +175,7 @@ extension TableStore {
         // The grace period of a table without a schema is unknown.
         if isOrphan { return .nothing(nowSeconds: now) }
         let generations: [UInt64] = inputs.map(\.generation)
-        let graceStart: Int64 = now - Int64(definition.options.gcGraceSeconds)
+        let graceStart: Int64 = definition.options.graceStart(at: now)
         #if PLANTS
         if Plant.isOn(.dropTombstone) {
             return CompactionPurge(nowSeconds: now, graceStartSeconds: .max) { _, _ in .max }

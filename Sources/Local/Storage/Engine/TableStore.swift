@@ -320,7 +320,7 @@ public final class TableStore: @unchecked Sendable {
         if let memtable { TableStore.count(memtable, into: &result) }
         for entry in frozen { TableStore.count(entry.memtable, into: &result) }
         let seconds: Int64 = withPartitions ? shard.host.time.wallSeconds : 0
-        let graceStart: Int64 = seconds - Int64(definition.options.gcGraceSeconds)
+        let graceStart: Int64 = definition.options.graceStart(at: seconds)
         for sstable in sstables {
             let numbers: SSTableStatistics = sstable.table.statistics
             result.diskByteCount += sstable.byteCount

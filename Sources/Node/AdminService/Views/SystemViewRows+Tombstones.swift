@@ -72,7 +72,7 @@ struct TombstoneStay {
     init(
         _ file: StoredTombstones, _ purge: TombstonePurge, _ ranges: [RangeStatus], isIncoming: Bool, nowSeconds: Int64
     ) {
-        var start: Int64 = nowSeconds - purge.graceSeconds
+        var start: Int64 = purge.grace.start(at: nowSeconds)
         var slowest: RangeStatus?
         switch purge.mode {
         case .timeout: break
@@ -86,7 +86,7 @@ struct TombstoneStay {
         }
         droppableCount = isIncoming ? 0 : file.times.count(before: start)
         oldestSeconds = file.oldestSeconds == .max ? nil : file.oldestSeconds
-        let isUnverified: Bool = purge.mode == .repair && file.oldestSeconds < nowSeconds - purge.graceSeconds
+        let isUnverified: Bool = purge.mode == .repair && file.oldestSeconds < purge.grace.start(at: nowSeconds)
         if file.meetsDamage {
             reason = .damage
         } else if isIncoming, purge.mode != .disabled {

@@ -129,7 +129,7 @@ package final class NodeRepair: Sendable {
     ) -> RepairTable {
         var purge = TombstonePurge(
             table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds), isReplicated: isReplicated)
-        purge.graceFloorSeconds = table.options.graceFloorMicroseconds / 1_000_000
+        purge.grace.floorMicroseconds = table.options.graceFloorMicroseconds
         var made: RepairTable = RepairTable(
             id: table.id, keyspace: table.keyspace, name: table.name, replication: replication, purge: purge)
         made.isSystem = SystemKeyspaceNames.isSystem(table.keyspace)

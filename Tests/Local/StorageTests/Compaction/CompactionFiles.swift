@@ -30,7 +30,7 @@ enum CompactionFiles {
     static func scene(now: Int64 = 0, grace: Int64 = 0, flush mebibytes: Int = 1) -> CompactionScene {
         var scene = CompactionScene()
         scene.nowSeconds = now
-        scene.graceSeconds = grace
+        scene.grace = GracePeriod(seconds: grace)
         scene.flushByteCount = mebibytes * mebibyte
         return scene
     }
