@@ -2,7 +2,9 @@ import Cluster
 import Coordination
 import Environment
 
-/// Sends requests to several nodes concurrently. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Sends change feed requests to several nodes concurrently, under one deadline.
+///
+/// It runs for each read of a feed. Confined to its loop; `Sendable` is unchecked for that reason.
 final class Fanout: Awaited<Bool>, @unchecked Sendable {
     private var outcomes: [NodeID: Result<[UInt8], MessageFailure>] = [:]
 

@@ -106,13 +106,6 @@ final class ViewRegistry: @unchecked Sendable {
     func concurrently<Item: Sendable, Value: Sendable>(
         _ items: [Item], _ body: @escaping @Sendable (Item) async throws -> Value
     ) async -> [Result<Value, any Error>] {
-        let works: [LoopWork<Value, any Error>] = items.map { item in
-            LoopWork("maintain a view", on: host.loops[0], of: host) { try await body(item) }
-        }
-        var results: [Result<Value, any Error>] = []
-        for work in works {
-            do { results.append(.success(try await work.value())) } catch { results.append(.failure(error)) }
-        }
-        return results
+        await RequestFanOut("maintain a view", to: items, of: host, body).results()
     }
 }

@@ -89,17 +89,11 @@ package final class ImportHold: Sendable {
     /// Returns the nodes that have confirmed.
     private func send(isHeld: Bool, to nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = HoldRequest(table: table, holder: id, isHeld: isHeld).encoded()
-        let requests: [LoopWork<[UInt8], any Error>] = nodes.map { node in
-            LoopWork("hold tombstones", on: host.loops[0], of: host) { [self] in
-                try await messenger.request(.repairHold, body, to: node, timeout: ImportHold.tick)
-            }
-        }
-        var answered: [NodeID] = []
-        for (node, request) in zip(nodes, requests) {
-            // A node that does not respond receives no rows either. It is retried at the next tick.
-            if (try? await request.value()) != nil { answered.append(node) }
-        }
-        return answered
+        // A node that does not respond receives no rows either. It is retried at the next tick.
+        return await RequestFanOut("hold tombstones", to: nodes, of: host) { [self] node in
+            _ = try await messenger.request(.repairHold, body, to: node, timeout: ImportHold.tick)
+            return true
+        }.confirmedTargets()
     }
 }
 

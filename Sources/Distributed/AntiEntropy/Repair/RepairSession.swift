@@ -380,16 +380,13 @@ package final class RepairSession {
         decode: ([UInt8]) throws(DecodingError) -> Answer
     ) async throws(RepairFailure) -> [Answer] {
         if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
-        let requests: [LoopWork<[UInt8], any Error>] = indexes.map { index in
-            let node: NodeID = target.replicas[index]
-            return LoopWork("repair", on: loop, of: host) { try await request(node) }
-        }
+        let nodes: [NodeID] = indexes.map { target.replicas[$0] }
+        let requests = RequestFanOut<NodeID, [UInt8]>("repair", to: nodes, on: loop, of: host, request)
         var answers: [Answer] = []
         var failure: RepairFailure?
-        for (index, request) in zip(indexes, requests) {
-            let node: NodeID = target.replicas[index]
+        for (node, result) in zip(nodes, await requests.results()) {
             do {
-                answers.append(try decode(try await request.value()))
+                answers.append(try decode(try result.get()))
             } catch {
                 failure = failure ?? .participant(node, reason: RepairSession.words(error))
             }

@@ -47,14 +47,14 @@ package final class NodeWitness: Sendable {
     private func isHeard(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
         let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
             .filter { $0 != node && $0 != local }
-        let hearing: [NodeID] = await NodePoll(host: host, name: "who hears a node").agreeing(among: others) {
+        let hearing: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
             [parts, isAlive] other in
             do throws(MessageFailure) {
                 let answer: [UInt8] = try await parts.messenger.request(
                     .hears, node.uuid.bytes + Array(keyspace.utf8), to: other, timeout: NodeWitness.answerTimeout)
                 return answer == [1]
             } catch { return !keyspace.isEmpty && isAlive(other) }
-        }
+        }.confirmedTargets()
         return !hearing.isEmpty
     }
 
@@ -65,11 +65,15 @@ package final class NodeWitness: Sendable {
     func confirmDeadDatacenters(of plan: ChangePlan) async throws {
         let skipped: [NodeID] = Set(plan.groups.flatMap(\.moves).flatMap(plan.excused)).subtracting(plan.lost).sorted()
         guard let keyspace = plan.change.target?.keyspace, !skipped.isEmpty else { return }
-        let poll: NodePoll = NodePoll(host: host, name: "who hears a datacenter")
-        let heard: [NodeID] = await poll.agreeing(among: skipped) { await self.isHeard($0) }
+        let name: StaticString = "who hears a datacenter"
+        let heard: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
+            await self.isHeard($0)
+        }.confirmedTargets()
         if let node = heard.first { throw RingFailure.isHeard(node) }
         guard parts.log.current?.formats ?? .first >= .absentNodes else { return }
-        let live: [NodeID] = await poll.agreeing(among: skipped) { await self.isHeard($0, sinceAltering: keyspace) }
+        let live: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
+            await self.isHeard($0, sinceAltering: keyspace)
+        }.confirmedTargets()
         if live.isEmpty { return }
         sources.withLock { $0[keyspace, default: []].formUnion(live) }
         throw RingFailure.noBarrier(live)
@@ -88,15 +92,15 @@ package final class NodeWitness: Sendable {
     }
 
     func answering(among nodes: [NodeID]) async -> [NodeID] {
-        await NodePoll(host: host, name: "who is there").agreeing(among: nodes) { [parts] node in
+        await RequestFanOut("who is there", to: nodes, of: host) { [parts] node in
             do {
                 _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
                 return true
             } catch MessageFailure.refused {
                 // Gossip rejects non-members, but the rejection proves that the node is up.
                 return true
-            } catch { return false }
-        }
+            }
+        }.confirmedTargets()
     }
 
     // MARK: Datacenters that are being removed

@@ -56,7 +56,7 @@ struct RingArrivals: Sendable {
     /// Checks `nodes` concurrently, and returns those that have not confirmed that their writes arrived.
     func missing(of change: RingChange, in metadata: ClusterMetadata, among nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = change.id.bytes
-        let settled: [NodeID] = await NodePoll(host: host, name: "arrival of writes").agreeing(among: nodes) { node in
+        let settled: [NodeID] = await RequestFanOut("arrival of writes", to: nodes, of: host) { node in
             if node == local { return await isSettled(change, in: metadata) }
             do {
                 _ = try await messenger.request(
@@ -66,7 +66,7 @@ struct RingArrivals: Sendable {
                 // The caller retries.
                 return false
             }
-        }
+        }.confirmedTargets()
         return nodes.filter { !settled.contains($0) }
     }
 }

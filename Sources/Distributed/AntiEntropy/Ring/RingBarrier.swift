@@ -91,7 +91,7 @@ package final class RingBarrier: Sendable {
     /// Runs a phase on `nodes`, and returns those that have completed it.
     func ask(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = RingMessages.encode(phase, epoch)
-        return await NodePoll(host: host, name: "ring barrier").agreeing(among: nodes) { [self] node in
+        return await RequestFanOut("ring barrier", to: nodes, of: host) { [self] node in
             if node == local { return await answer(phase, epoch) }
             do {
                 _ = try await messenger.request(
@@ -101,7 +101,7 @@ package final class RingBarrier: Sendable {
                 // The node is retried as long as it is up.
                 return false
             }
-        }
+        }.confirmedTargets()
     }
 
     private func answer(_ phase: RingMessages.Phase, _ epoch: UInt64) async -> Bool {

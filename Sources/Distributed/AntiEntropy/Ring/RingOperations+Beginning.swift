@@ -209,9 +209,9 @@ extension RingOperations {
             for node in asked where !current.contains(node) {
                 note(change, "Waiting for \(node) to answer before the change begins")
             }
-            let done: [NodeID] = await NodePoll(host: host, name: "clear ranges").agreeing(among: current) { node in
+            let done: [NodeID] = await RequestFanOut("clear ranges", to: current, of: host) { node in
                 await self.isCleared(wanted[node] ?? RangeSet(), at: node, for: change)
-            }
+            }.confirmedTargets()
             open.removeAll(where: done.contains)
             if done.count == asked.count { continue }
             // A corrupt SSTable is not cleaned up until it is healed, and healing may be waiting for the dead node.

@@ -27,18 +27,10 @@ extension StreamSource {
         guard !peers.isEmpty else { return }
         let body: [UInt8] = table.bytes
         let (messenger, timeout): (any Messenger, Duration) = (messenger, settings.requestTimeout)
-        let calls: [LoopWork<Void, any Error>] = peers.map { peer in
-            LoopWork("empty what was streamed", on: host.loops[0], of: host) {
-                _ = try await messenger.request(.streamTruncated, body, to: peer, timeout: timeout)
-            }
+        let notices = RequestFanOut<NodeID, Void>("empty what was streamed", to: peers, of: host) { peer in
+            _ = try await messenger.request(.streamTruncated, body, to: peer, timeout: timeout)
         }
-        var failure: (any Error)?
-        for call in calls {
-            do {
-                try await call.value()
-            } catch { failure = failure ?? error }
-        }
-        if let failure { throw failure }
+        for result in await notices.results() { try result.get() }
     }
 
     /// Handles the notice that a source has truncated a table that it streamed to this node.

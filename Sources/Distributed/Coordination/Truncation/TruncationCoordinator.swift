@@ -198,27 +198,22 @@ package final class TruncationCoordinator: Sendable {
     private func truncate(
         _ table: UUID, stamp: Int64, members: [Member], timeout: Duration
     ) async throws(TruncationFailure) -> Int64 {
-        let requests: [LoopWork<Result<Int64?, TruncationFailure>, any Error>] = members.map { member in
-            LoopWork("truncate", on: host.loops[0], of: host) { [self] in
-                do throws(TruncationFailure) {
-                    return .success(try await truncate(table, stamp, at: member, timeout: timeout))
-                } catch { return .failure(error) }
-            }
+        let requests = RequestFanOut<Member, Int64?>("truncate", to: members, of: host) { [self] member in
+            try await truncate(table, stamp, at: member, timeout: timeout)
         }
         var receivedCount = 0
         var newest: Int64 = 0
         var failure: TruncationFailure?
         var isLate = false
-        for request in requests {
-            do {
-                switch try await request.value() {
-                case .success(let known):
-                    receivedCount += 1
-                    newest = max(newest, known ?? 0)
-                case .failure(.timedOut): isLate = true
-                case .failure(let known): failure = failure ?? known
-                }
-            } catch { isLate = true }
+        for result in await requests.results() {
+            // A request that did not complete counts as timed out.
+            switch result.mapError({ $0 as? TruncationFailure ?? .timedOut(received: 0) }) {
+            case .success(let known):
+                receivedCount += 1
+                newest = max(newest, known ?? 0)
+            case .failure(.timedOut): isLate = true
+            case .failure(let known): failure = failure ?? known
+            }
         }
         if let failure { throw failure }
         if isLate { throw .timedOut(received: receivedCount) }

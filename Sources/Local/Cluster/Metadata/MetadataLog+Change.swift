@@ -8,14 +8,6 @@ struct ProposalInFlight {
     var continuation: UnsafeContinuation<EpochProposal.Outcome, Never>?
 }
 
-/// Tracks concurrent requests to several nodes, of which `needed` must succeed.
-struct Gathering {
-    let needed: Int
-    var waiting: Int
-    var succeeded = 0
-    let continuation: UnsafeContinuation<Int, Never>
-}
-
 extension MetadataLog {
     /// Proposes a metadata change and waits until it is decided.
     ///
@@ -281,10 +273,12 @@ extension MetadataLog {
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: metadata.clusterID, edit: edit))
         let messenger: any Messenger = self.messenger
         let patience: Duration = settings.commitPatience
-        _ = await gather(others, needed: others.count) { log, node in
+        await RequestFanOut.waitForConfirmations(
+            "metadata-ask", required: others.count, from: others, of: host, on: self
+        ) { node in
             do {
                 _ = try await messenger.request(.metadataCommit, body, to: node, timeout: patience)
-                await log.confirmed(edit.epoch, by: node)
+                await self.confirmed(edit.epoch, by: node)
                 return true
             } catch {
                 // The member will see the epoch in the next message and fetch the edit.
@@ -296,8 +290,10 @@ extension MetadataLog {
     /// Catches up with a majority of the voters, if reachable, in case metadata newer than `before` has been decided.
     private func confirmNewest(_ before: ClusterMetadata) async {
         if before.voters == [identity.id] { return }
-        _ = await gather(before.voters, needed: before.majority) { log, voter in
-            await log.catchUp(from: voter)
+        await RequestFanOut.waitForConfirmations(
+            "metadata-ask", required: before.majority, from: before.voters, of: host, on: self
+        ) { voter in
+            await self.catchUp(from: voter)
         }
     }
 
@@ -305,36 +301,6 @@ extension MetadataLog {
     package func refresh() async {
         guard let metadata, !isStopped else { return }
         await confirmNewest(metadata)
-    }
-
-    /// Runs `work` for all `nodes` concurrently.
-    ///
-    /// - Returns: the number of successes, as soon as it reaches `needed` or all calls have finished.
-    private func gather(
-        _ nodes: [NodeID], needed: Int, _ work: @escaping @Sendable (MetadataLog, NodeID) async -> Bool
-    ) async -> Int {
-        if nodes.isEmpty || needed == 0 { return 0 }
-        gatheringCount += 1
-        let number: UInt64 = gatheringCount
-        return await withUnsafeContinuation { continuation in
-            gatherings[number] = Gathering(needed: needed, waiting: nodes.count, continuation: continuation)
-            for node in nodes {
-                inBackground("metadata-ask") { log in
-                    let hasSucceeded: Bool = await work(log, node)
-                    await log.gathered(number, hasSucceeded)
-                }
-            }
-        }
-    }
-
-    private func gathered(_ number: UInt64, _ hasSucceeded: Bool) {
-        guard var gathering = gatherings[number] else { return }
-        gathering.waiting -= 1
-        if hasSucceeded { gathering.succeeded += 1 }
-        gatherings[number] = gathering
-        guard gathering.succeeded >= gathering.needed || gathering.waiting == 0 else { return }
-        gatherings[number] = nil
-        gathering.continuation.resume(returning: gathering.succeeded)
     }
 
     /// Sleeps for an exponential backoff with jitter, so that competing proposers stop colliding.

@@ -116,8 +116,6 @@ package actor MetadataLog {
     package internal(set) var hasFounded = false
     var attempt: ProposalInFlight?
     var attemptCount: UInt64 = 0
-    var gatherings: [UInt64: Gathering] = [:]
-    var gatheringCount: UInt64 = 0
     /// The latest epoch that each member has confirmed as applied.
     var confirmedEpochs: [NodeID: UInt64] = [:]
     var isWatchingVoters = false

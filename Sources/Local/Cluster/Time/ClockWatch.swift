@@ -124,10 +124,7 @@ package final class ClockWatch: @unchecked Sendable {
         let count: Int = min(others.count, ClockWatch.askedCount)
         let asked: [NodeID] = (0..<count).map { others[(nextPlace + $0) % others.count] }
         nextPlace = others.isEmpty ? 0 : (nextPlace + count) % others.count
-        let questions: [any BackgroundWork] = asked.map { node in
-            host.background.run("ask for a clock", on: host.loops[0]) { [self] in await ask(node) }
-        }
-        for question in questions { await question.wait() }
+        _ = await RequestFanOut("ask for a clock", to: asked, of: host) { [self] node in await ask(node) }.results()
         look()
     }
 

@@ -46,19 +46,14 @@ struct HistoryRoutes: Sendable {
             messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, failures: failures,
             log: parts.log, clock: parts.host.time
         )
-        let pending: [LoopWork<Answer, AdminFailure>] = members.map { member in
-            LoopWork<Answer, AdminFailure>(
-                "fetch a metric history", on: parts.host.loops[0], of: parts.host,
-                ifUnfinished: .unavailable("The node is stopping.")
-            ) { () async throws(AdminFailure) -> Answer in
-                await Self.ask(HistoryQuery(node: member.id, stepSeconds: step, sinceSeconds: since), exchange)
-            }
+        let pending = RequestFanOut<Member, Answer>("fetch a metric history", to: members, of: parts.host) { member in
+            await Self.ask(HistoryQuery(node: member.id, stepSeconds: step, sinceSeconds: since), exchange)
         }
         let endpoints: [EndpointState] = await parts.gossip.endpoints()
         var nodes: [JSONValue] = []
         var events: [(observer: String, event: HistoryEvent)] = []
-        for (member, work) in zip(members, pending) {
-            let answer: Answer = try await work.value()
+        for (member, result) in zip(members, await pending.results()) {
+            guard case .success(let answer) = result else { throw .unavailable("The node is stopping.") }
             nodes.append(Self.json(answer, member, endpoints.first { $0.id == member.id }))
             for event in answer.excerpt?.events ?? [] { events.append((member.id.description, event)) }
         }
