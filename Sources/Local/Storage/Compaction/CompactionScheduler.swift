@@ -36,7 +36,8 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Queues a table, so that its strategy is soon asked for compactions.
     func requestCompaction(_ table: TableStore) {
         shard.mustBeOnLoop()
-        guard shard.isOpen, shard.options.isCompactionEnabled, !shard.isClosed, table.isCompactedByItself,
+        guard shard.isOpen, shard.options.isCompactionEnabled, !shard.isClosed,
+            table.compaction.isAutoCompactionEnabled,
             table.isWorthALook,
             shard.table(table.id) === table
         else { return }
@@ -51,7 +52,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             lookTimer = nil
             for id in shard.tableIDs {
                 guard let table = shard.table(id), table.changesWithTime else { continue }
-                table.forgetPlans()
+                table.compaction.invalidateRequests()
                 requestCompaction(table)
             }
         }
@@ -70,7 +71,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 guard let table = shard.table(id),
                     table.sstables.count > UnifiedStrategy.quietDepth || !table.textIndexes.isEmpty
                 else { continue }
-                table.forgetPlans()
+                table.compaction.invalidateRequests()
                 requestCompaction(table)
             }
         }
@@ -80,16 +81,16 @@ package final class CompactionScheduler: @unchecked Sendable {
     func startMergers() {
         while !shard.isClosed, let wish = takeWish() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
-            wish.table.claim(wish.generations)
+            wish.table.compaction.claim(wish.generations)
             mergers[id] = Merger(
                 byteCount: wish.byteCount,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
                     await carryOut(wish)
-                    wish.table.unclaim(wish.generations)
+                    wish.table.compaction.unclaim(wish.generations)
                     wish.table.mergeGate.endSharing()
                     mergers[id] = nil
                     // The output may enable another compaction. A postponed one waits for the next trigger.
-                    if wish.table.postponed == nil { requestCompaction(wish.table) }
+                    if wish.table.compaction.failure == nil { requestCompaction(wish.table) }
                     startMergers()
                     withExtendedLifetime(shard) {}
                 })
@@ -109,8 +110,8 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard hasPlace(for: 0) else { return nil }
         var best: MergeWish?
         compactionQueue.removeAll { table in
-            guard table.isCompactedByItself else { return true }
-            guard table.compactionBarrierCount == 0, table.mergeGate.isOpen else { return false }
+            guard table.compaction.isAutoCompactionEnabled else { return true }
+            guard !table.compaction.isBlocked, table.mergeGate.isOpen else { return false }
             let wishes: [MergeWish] = table.wishes
             if let wish = wishes.first(where: { hasPlace(for: $0.byteCount) }),
                 best.map({ wish.byteCount < $0.byteCount }) ?? true
@@ -126,12 +127,14 @@ package final class CompactionScheduler: @unchecked Sendable {
     private func carryOut(_ wish: MergeWish) async {
         let table: TableStore = wish.table
         let generations: [UInt64] = table.sstables(wish.generations).map(\.generation)
-        guard table.compactionBarrierCount == 0, table.isCompactedByItself, !shard.isClosed, !generations.isEmpty else {
+        guard !table.compaction.isBlocked, table.compaction.isAutoCompactionEnabled, !shard.isClosed,
+            !generations.isEmpty
+        else {
             return
         }
         // Since the request was made, older rows may have arrived or purging may have been put on hold.
         if wish.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
-            return table.forgetPlans()
+            return table.compaction.invalidateRequests()
         }
         do throws(StorageError) {
             switch wish.kind {
@@ -143,7 +146,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             case .clean: try await shard.clean(table.sstables(generations), of: table)
             case .findCopies: try await table.findTextCopies(among: table.sstables(generations))
             }
-            table.postponed = nil
+            table.compaction.clearFailure()
         } catch .cancelled {
             // Cancellation is deliberate, so there is nothing to report.
         } catch {
@@ -152,8 +155,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 return shard.maintenance.corruption.noteDamage(of: path, in: table, error)
             }
             guard !shard.isClosed else { return }
-            table.postponed = error
-            table.forgetPlans()
+            table.compaction.recordFailure(error)
             compactionQueue.removeAll { $0 === table }
             shard.health.report(.mergeFailed(table: table.title, error))
         }
@@ -161,10 +163,10 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Cancels a table's compactions and blocks new ones until the caller removes the barrier.
     func stopCompaction(of table: TableStore) async {
-        table.compactionBarrierCount += 1
+        table.compaction.addBarrier()
         compactionQueue.removeAll { $0 === table }
-        while let running = table.merges.first {
-            for merge in table.merges { merge.cancel() }
+        while let running = table.compaction.active.first {
+            for merge in table.compaction.active { merge.cancel() }
             await withUnsafeContinuation { running.waiting.append($0) }
         }
     }
@@ -186,7 +188,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Cancels the running compactions of all tables and empties the queue.
     func cancelAll() {
         for id in shard.tableIDs {
-            for merge in shard.table(id)?.merges ?? [] { merge.cancel() }
+            for merge in shard.table(id)?.compaction.active ?? [] { merge.cancel() }
         }
         compactionQueue.removeAll()
     }

@@ -24,7 +24,7 @@ struct CompactionSpace {
         let needed: Int = merge(inputs).neededByteCount
         let free: Int = try await freeByteCount(wanting: needed)
         // Concurrent compactions and flushes also need space.
-        let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.merges ?? [] }
+        let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.compaction.active ?? [] }
         let promised: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
         let room: Int = Self.usable(of: free) - promised
         var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }

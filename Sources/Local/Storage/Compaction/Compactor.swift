@@ -33,18 +33,18 @@ final class Compactor: @unchecked Sendable {
     ) async throws(StorageError) {
         await table.mergeGate.enter()
         var wanted: [UInt64] = choose(table.mergeable).map(\.generation)
-        while table.compactionBarrierCount == 0, !shard.isClosed {
+        while !table.compaction.isBlocked, !shard.isClosed {
             let claimed: [UInt64] = table.mergeable.map(\.generation).filter { wanted.contains($0) }
             if claimed.isEmpty { break }
             let paths: [String] = table.sstables(claimed).map(\.table.path)
-            table.claim(claimed)
+            table.compaction.claim(claimed)
             table.mergeGate.beginSharing()
             var failure: StorageError?
             do throws(StorageError) {
                 // If the compaction stops early, the next iteration continues with the rest of its inputs.
                 if try await compact(claimed, of: table, kind, isPatient: true) { wanted = [] }
             } catch { failure = error }
-            table.unclaim(claimed)
+            table.compaction.unclaim(claimed)
             table.mergeGate.endSharing()
             if let failure {
                 // Retry without the corrupt SSTable.
@@ -57,7 +57,7 @@ final class Compactor: @unchecked Sendable {
         }
         table.mergeGate.leave()
         // The scheduler sets this again if it still cannot proceed.
-        table.postponed = nil
+        table.compaction.clearFailure()
         shard.maintenance.scheduler.requestCompaction(table)
     }
 
@@ -81,9 +81,9 @@ final class Compactor: @unchecked Sendable {
         var merge: PiecewiseMerge = try await plan(generations, space, isAutomatic: isAutomatic)
         let running = ActiveCompaction(
             CompactionRun(inputs: merge.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
-        table.merges.append(running)
+        table.compaction.begin(running)
         defer {
-            table.merges.removeAll { $0 === running }
+            table.compaction.end(running)
             running.tellWaiting()
         }
         let pass: CompactionPass = running.run.begin(merge.job)
@@ -101,7 +101,7 @@ final class Compactor: @unchecked Sendable {
             }
             try await replace(&merge, with: output, after: part)
             if let description = part.output { result.outputs.append(description) }
-            table.compactedByteCount += part.output?.byteCount ?? 0
+            table.counters.compactedByteCount += part.output?.byteCount ?? 0
             if part.isLast { break }
             if isPatient, table.mergeGate.isAwaited {
                 result.count(pass)
@@ -111,7 +111,7 @@ final class Compactor: @unchecked Sendable {
             try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd, of: running)
         }
         result.count(pass)
-        table.compactionCount += 1
+        table.counters.compactionCount += 1
         whenDone(result)
         tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
         return true
@@ -135,7 +135,7 @@ final class Compactor: @unchecked Sendable {
 
     /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
     private func checkIsWanted(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
-        guard table.compactionBarrierCount == 0, !shard.isClosed, !generations.isEmpty,
+        guard !table.compaction.isBlocked, !shard.isClosed, !generations.isEmpty,
             Set(table.sstables.map(\.generation)).isSuperset(of: generations)
         else { throw .cancelled }
     }
@@ -190,7 +190,7 @@ final class Compactor: @unchecked Sendable {
         let removed: [UInt64] = files.map(\.generation)
         try await shard.directory.editManifest { $0.replace(removed, with: [], in: table.id) }
         table.replaceSSTables(removing: removed, adding: [])
-        table.droppedFileCount += files.count
+        table.counters.droppedFileCount += files.count
         shard.directory.retire(files)
     }
 
@@ -207,7 +207,7 @@ final class Compactor: @unchecked Sendable {
     /// The progress of the running compactions.
     var compactions: [CompactionProgress] {
         shard.tableIDs.compactMap { shard.table($0) }.flatMap { table in
-            table.merges.map { running in
+            table.compaction.active.map { running in
                 let total: Int = running.run.inputByteCount
                 return CompactionProgress(
                     id: running.id, kind: running.kind, keyspace: table.definition.keyspace,
@@ -221,7 +221,9 @@ final class Compactor: @unchecked Sendable {
     func stopCompactions(_ matches: (CompactionProgress) -> Bool) -> Int {
         let chosen: [UUID] = compactions.filter(matches).map(\.id)
         for id in shard.tableIDs {
-            for running in shard.table(id)?.merges ?? [] where chosen.contains(running.id) { running.cancel() }
+            for running in shard.table(id)?.compaction.active ?? [] where chosen.contains(running.id) {
+                running.cancel()
+            }
         }
         return chosen.count
     }

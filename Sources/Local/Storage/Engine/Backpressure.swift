@@ -65,7 +65,7 @@ package final class Backpressure: @unchecked Sendable {
         guard shard.options.isCompactionEnabled else { return 0 }
         return shard.tableIDs.reduce(0) { most, id in
             // A table with automatic compaction disabled must not throttle writes.
-            guard let table = shard.table(id), table.isCompactedByItself else { return most }
+            guard let table = shard.table(id), table.compaction.isAutoCompactionEnabled else { return most }
             return max(most, table.waitingDepth)
         }
     }

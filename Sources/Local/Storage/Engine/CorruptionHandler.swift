@@ -42,7 +42,7 @@ final class CorruptionHandler: @unchecked Sendable {
 
     /// Quarantines an SSTable that could not be opened at startup.
     func setAside(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
-        table.damaged[entry.generation] = DamagedFile(
+        table.rangeState.corruptSSTables[entry.generation] = DamagedFile(
             entry: entry, path: shard.directory.folder + "/" + SSTableName.file(entry.generation), reason: reason,
             isReadable: false, isTainted: entry.deletions == .tainted)
         tellOfDamage(entry.generation, of: table)
@@ -113,10 +113,10 @@ final class CorruptionHandler: @unchecked Sendable {
 
     /// Records corruption that a read has found in a live SSTable.
     func damageFound(in generation: UInt64, of table: TableStore, _ reason: StorageError) {
-        guard !shard.isClosed, table.damaged[generation] == nil,
+        guard !shard.isClosed, table.rangeState.corruptSSTables[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
         else { return }
-        table.damaged[generation] = DamagedFile(
+        table.rangeState.corruptSSTables[generation] = DamagedFile(
             entry: file.entry, path: file.table.path, reason: reason, isReadable: true)
         tellOfDamage(generation, of: table)
         // The other SSTables are compacted without it.
@@ -136,7 +136,7 @@ final class CorruptionHandler: @unchecked Sendable {
             damageFound(
                 in: file.generation, of: table,
                 .damaged(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
-            table.damaged[file.generation]?.isTainted = true
+            table.rangeState.corruptSSTables[file.generation]?.isTainted = true
         }
     }
 
@@ -145,7 +145,7 @@ final class CorruptionHandler: @unchecked Sendable {
         if generations.isEmpty { return }
         shard.host.background.run("look at damaged files", on: shard.loop) { [self, shard] in
             for generation in generations {
-                while !shard.isClosed, table.damaged[generation] != nil {
+                while !shard.isClosed, table.rangeState.corruptSSTables[generation] != nil {
                     do throws(StorageError) {
                         let lost: TokenRanges = try await examine(generation, of: table)
                         if lost.isEmpty, let file = described(generation, of: table),
@@ -170,7 +170,7 @@ final class CorruptionHandler: @unchecked Sendable {
     }
 
     func described(_ generation: UInt64, of table: TableStore) -> SetAsideFile? {
-        guard let file = table.damaged[generation] else { return nil }
+        guard let file = table.rangeState.corruptSSTables[generation] else { return nil }
         return SetAsideFile(
             path: file.path, table: table.id, name: table.title, shard: shard.index, generation: generation,
             reason: file.reason, isReadable: file.isReadable, lost: file.lost, tokens: file.entry.tokens,
@@ -180,7 +180,7 @@ final class CorruptionHandler: @unchecked Sendable {
     /// Determines which tokens a corrupt SSTable has lost.
     @discardableResult
     func examine(_ generation: UInt64, of table: TableStore) async throws(StorageError) -> TokenRanges {
-        guard let damaged = table.damaged[generation] else { return TokenRanges.none }
+        guard let damaged = table.rangeState.corruptSSTables[generation] else { return TokenRanges.none }
         if let known = damaged.lost { return known }
         let lost: TokenRanges
         if let file = table.sstables.first(where: { $0.generation == generation }) {
@@ -189,12 +189,12 @@ final class CorruptionHandler: @unchecked Sendable {
             lost = try await recover(damaged, of: table)
         }
         // More of the SSTable may have been unreadable when the rows were fetched.
-        if !lost.contains(damaged.entry.tokens), table.damaged[generation]?.isTainted == true {
+        if !lost.contains(damaged.entry.tokens), table.rangeState.corruptSSTables[generation]?.isTainted == true {
             try await keepTaint(of: damaged, in: table)
         }
-        guard table.damaged[generation] != nil else { return TokenRanges.none }
-        if let known = table.damaged[generation]?.lost { return known }
-        table.damaged[generation]?.lost = lost
+        guard table.rangeState.corruptSSTables[generation] != nil else { return TokenRanges.none }
+        if let known = table.rangeState.corruptSSTables[generation]?.lost { return known }
+        table.rangeState.corruptSSTables[generation]?.lost = lost
         // Cached hashes would claim rows that cannot be read.
         for run in lost.runs { table.markChanged(run) }
         tellOfDamage(generation, of: table)
@@ -209,7 +209,9 @@ final class CorruptionHandler: @unchecked Sendable {
 
     /// Schedules an SSTable for reexamination if it could not be opened before and now can.
     func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) {
-        guard let damaged = table.damaged[generation], !damaged.isReadable, damaged.entry.byteCount > 0 else {
+        guard let damaged = table.rangeState.corruptSSTables[generation], !damaged.isReadable,
+            damaged.entry.byteCount > 0
+        else {
             return
         }
         do throws(StorageError) {
@@ -220,7 +222,7 @@ final class CorruptionHandler: @unchecked Sendable {
             guard case .damaged = error else { throw error }
             return
         }
-        table.damaged[generation]?.lost = nil
+        table.rangeState.corruptSSTables[generation]?.lost = nil
     }
 
     /// Retries opening an SSTable, and serves whatever can be salvaged.
@@ -247,7 +249,8 @@ final class CorruptionHandler: @unchecked Sendable {
         }
         guard let file else { return all }
         // Another task may have recovered it first, or the table may have been truncated.
-        guard !shard.isClosed, let now = table.damaged[generation], !now.isReadable, shard.table(table.id) === table
+        guard !shard.isClosed, let now = table.rangeState.corruptSSTables[generation], !now.isReadable,
+            shard.table(table.id) === table
         else {
             await file.table.close()
             return lost
@@ -263,15 +266,15 @@ final class CorruptionHandler: @unchecked Sendable {
                 .finish(LiveSSTable(file.table, entry: now.entry), lost: lost)
             return TokenRanges.none
         }
-        table.damaged[generation]?.isReadable = true
+        table.rangeState.corruptSSTables[generation]?.isReadable = true
         table.replaceSSTables(removing: [], adding: [file])
         return lost
     }
 
     /// Reexamines the corrupt SSTables whose loss is known, because unreadable sectors may have become readable again.
     func examineAgain(_ table: TableStore) {
-        let known: [UInt64] = table.damaged.filter { $0.value.lost != nil }.map(\.key).sorted()
-        for generation in known { table.damaged[generation]?.lost = nil }
+        let known: [UInt64] = table.rangeState.corruptSSTables.filter { $0.value.lost != nil }.map(\.key).sorted()
+        for generation in known { table.rangeState.corruptSSTables[generation]?.lost = nil }
         lookAgain(at: known, of: table)
     }
 }

@@ -12,15 +12,16 @@ struct DeferredCleanup {
 
     /// Durably records the unowned tokens of all such SSTables.
     func record(keeping owned: TokenRanges) async throws(StorageError) {
-        guard shard.directory.defersCleanup, table.lostFiles.contains(where: { $0.entry.byteCount > 0 }) else { return }
+        guard shard.directory.defersCleanup, table.rangeState.lostFiles.contains(where: { $0.entry.byteCount > 0 })
+        else { return }
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
-        guard table.owned == owned else { throw .cancelled }
+        guard table.rangeState.owned == owned else { throw .cancelled }
         var discarded: [UInt64: TokenRanges] = [:]
-        for entry in table.lostFiles.map(\.entry) where entry.byteCount > 0 {
+        for entry in table.rangeState.lostFiles.map(\.entry) where entry.byteCount > 0 {
             let tokens: TokenRanges = entry.discarded.union(TokenRanges(owned.missing(in: entry.tokens)))
             discarded[entry.generation] = tokens
-            table.damaged[entry.generation]?.entry.discarded = tokens
+            table.rangeState.corruptSSTables[entry.generation]?.entry.discarded = tokens
         }
         try await shard.directory.editManifest { manifest in
             manifest.change(table.id) { entry in
@@ -57,7 +58,9 @@ struct DeferredCleanup {
         // A truncation holds this gate while it reads the list of SSTables.
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
-        guard !shard.isClosed, let damaged = table.damaged[file.generation], damaged.entry.discarded == discarded else {
+        guard !shard.isClosed, let damaged = table.rangeState.corruptSSTables[file.generation],
+            damaged.entry.discarded == discarded
+        else {
             await shard.directory.discard(copies, of: table)
             throw .cancelled
         }

@@ -132,7 +132,7 @@ final class FilePatrol: @unchecked Sendable {
             throw error
         }
         await medium.close()
-        if let damage = outcome.damage, table.damaged[generation] == nil,
+        if let damage = outcome.damage, table.rangeState.corruptSSTables[generation] == nil,
             table.sstables.contains(where: { $0.generation == generation })
         {
             damageCount += 1

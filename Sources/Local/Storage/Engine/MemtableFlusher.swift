@@ -176,10 +176,9 @@ final class MemtableFlusher: @unchecked Sendable {
             table.replaceSSTables(removing: [], adding: frozen.file.map { [$0] } ?? [])
             shard.suspect(frozen.file.map { [$0] } ?? [], of: table)
             // The affected hash tree leaves were marked while the SSTable was written.
-            table.contentChangeCount &+= 1
+            table.hashCache.advanceVersion()
             forget(frozen, of: table)
-            table.flushCount += 1
-            table.flushedByteCount += frozen.file?.byteCount ?? 0
+            table.counters.recordFlush(byteCount: frozen.file?.byteCount ?? 0)
             shard.logFlushed(table.id, upTo: frozen.flushed)
         }
         for (table, _) in batch { shard.maintenance.scheduler.requestCompaction(table) }
@@ -233,7 +232,7 @@ final class MemtableFlusher: @unchecked Sendable {
             case .partition:
                 if isInPartition { writer.endPartition() }
                 isInPartition = true
-                table.hashes.forget(cursor.token)
+                table.hashCache.tree.forget(cursor.token)
                 writer.beginPartition(token: cursor.token, key: cursor.key, deletion: cursor.partitionDeletion)
                 if !cursor.staticRow.isEmpty { try writer.setStaticRow(cursor.staticRow) }
                 for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }

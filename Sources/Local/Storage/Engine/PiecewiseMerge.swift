@@ -50,8 +50,10 @@ struct PiecewiseMerge {
         let width: Double = TokenRanges(inputs.map(\.entry.tokens)).runs.reduce(0) { $0 + $1.width }
         let density: Double = Double(byteCount) / max(0x1p-40, width / shard.tokens.width)
         // Do not split if an input is corrupt: one with a corrupt tail cannot be reopened after each piece.
-        let isWhole: Bool = inputs.allSatisfy { $0.table.flaw == nil && table.damaged[$0.generation] == nil }
-        let count: Int = isWhole ? table.strategy.pieceCount(density: density, table.scene) : 1
+        let isWhole: Bool = inputs.allSatisfy {
+            $0.table.flaw == nil && table.rangeState.corruptSSTables[$0.generation] == nil
+        }
+        let count: Int = isWhole ? table.compaction.strategy.pieceCount(density: density, table.scene) : 1
         let ends: [Token] = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
         let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in

@@ -10,10 +10,10 @@ extension ShardStore {
         // No key has the smallest token.
         let keyed: ClosedRange<Token> = max(tokens.lowerBound, Token(ordinal: 1))...tokens.upperBound
         let ranges: TokenRanges? = wanted?.contains(keyed) == true ? nil : wanted
-        let before: TokenRanges? = table.owned
+        let before: TokenRanges? = table.rangeState.owned
         guard before != ranges else { return }
         // Set before the first suspension, so that the last of two overlapping calls wins.
-        table.owned = ranges
+        table.rangeState.owned = ranges
         table.hasDroppedForeignRows = false
         suspectFiles(of: table)
         await maintenance.scheduler.stopCompaction(of: table)
@@ -21,7 +21,7 @@ extension ShardStore {
         for tokens in [before, ranges].compactMap({ $0?.missing(in: .minimum ... .maximum) }).joined() {
             table.markChanged(tokens)
         }
-        table.compactionBarrierCount -= 1
+        table.compaction.removeBarrier()
         if let foreign = ranges?.missing(in: tokens), foreign.contains(where: { table.hasUnflushed($0) }) {
             maintenance.flusher.requestFlush(table)
         }
@@ -30,15 +30,15 @@ extension ShardStore {
 
     /// Marks every SSTable that may contain unowned tokens as a cleanup candidate.
     func suspectFiles(of table: TableStore) {
-        table.foreignSuspects = []
+        table.rangeState.cleanupCandidates = []
         suspect(table.sstables, of: table)
     }
 
     /// Marks those of `files` that may contain unowned tokens as cleanup candidates.
     func suspect(_ files: [LiveSSTable], of table: TableStore) {
-        guard let owned = table.owned else { return }
+        guard let owned = table.rangeState.owned else { return }
         let mixed: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
-        table.foreignSuspects.formUnion(mixed.map(\.generation))
+        table.rangeState.cleanupCandidates.formUnion(mixed.map(\.generation))
     }
 
     /// Removes all of a table's data for unowned tokens immediately.
@@ -46,14 +46,14 @@ extension ShardStore {
     /// - Returns: the number of SSTables that were rewritten or removed.
     /// - Throws: also `.cancelled`, if a truncation or an ownership change prevented it from finishing.
     func clean(_ table: TableStore) async throws(StorageError) -> Int {
-        guard let owned = table.owned else { return 0 }
-        let before: Int = table.cleanedCount
+        guard let owned = table.rangeState.owned else { return 0 }
+        let before: Int = table.counters.cleanedCount
         try await DeferredCleanup(table: table, shard: self).record(keeping: owned)
         if owned.missing(in: tokens).contains(where: { table.hasUnflushed($0) }) {
             try await maintenance.flusher.flush(table)
         }
         // If there is nothing to remove, do not wait for compactions.
-        if try await mixed(table.sstables, owned).isEmpty { return table.cleanedCount - before }
+        if try await mixed(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
         // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
@@ -63,8 +63,8 @@ extension ShardStore {
             try await clean(table.sstables([generation]), of: table)
             if !table.sstables([generation]).isEmpty { throw .cancelled }
         }
-        guard table.owned == owned else { throw .cancelled }
-        return table.cleanedCount - before
+        guard table.rangeState.owned == owned else { throw .cancelled }
+        return table.counters.cleanedCount - before
     }
 
     /// Returns those of `files` that contain partitions with unowned tokens.
@@ -79,38 +79,39 @@ extension ShardStore {
 
     /// Removes unowned data from SSTables. The caller ensures that they are not being compacted.
     func clean(_ files: [LiveSSTable], of table: TableStore) async throws(StorageError) {
-        guard let owned = table.owned else { return }
+        guard let owned = table.rangeState.owned else { return }
         for file in files {
             guard let tokens = file.table.tokens else {
-                table.foreignSuspects.remove(file.generation)
+                table.rangeState.cleanupCandidates.remove(file.generation)
                 continue
             }
             if try await hasPartitions(file, in: owned.missing(in: tokens)) {
                 // A compaction does this itself, but a drop does not.
                 if !owned.intersects(tokens) { try await keepForeignRows(of: [file], in: table) }
-                guard table.compactionBarrierCount == 0, table.owned == owned else { return }
+                guard !table.compaction.isBlocked, table.rangeState.owned == owned else { return }
                 if owned.intersects(tokens) {
                     try await maintenance.compactor.compact([file.generation], of: table, .cleanup)
                 } else {
                     try await maintenance.compactor.drop([file], of: table)
                 }
                 guard !table.sstables.contains(where: { $0.table === file.table }) else { return }
-                table.cleanedCount += 1
+                table.counters.cleanedCount += 1
             }
-            table.foreignSuspects.remove(file.generation)
+            table.rangeState.cleanupCandidates.remove(file.generation)
         }
     }
 
     /// Keeps a recoverable copy of the unowned data that a compaction of `files` is about to remove.
     func keepForeignRows(of files: [LiveSSTable], in table: TableStore) async throws(StorageError) {
         var covered: TokenRanges?
-        while let owned = table.owned, owned != covered {
+        while let owned = table.rangeState.owned, owned != covered {
             // Skip corrupt SSTables, which the caller has already preserved.
-            let mixed: [LiveSSTable] = try await mixed(files.filter { table.damaged[$0.generation] == nil }, owned)
+            let mixed: [LiveSSTable] = try await mixed(
+                files.filter { table.rangeState.corruptSSTables[$0.generation] == nil }, owned)
             try await backups.keepRecoverable(mixed, of: table, for: .cleanup)
             if !mixed.isEmpty, !table.hasDroppedForeignRows {
                 try await directory.renewLossSalts(of: [table])
-                table.hasDroppedForeignRows = table.owned == owned
+                table.hasDroppedForeignRows = table.rangeState.owned == owned
             }
             covered = owned
         }
@@ -139,8 +140,8 @@ extension ShardStore {
 extension TableStore {
     /// Throws if an SSTable cannot be rewritten now because self-healing needs it unchanged.
     fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
-        if let own = damaged[generation] { throw own.reason }
-        guard held.contains(generation) else { return }
-        throw damaged.min { $0.key < $1.key }?.value.reason ?? .cancelled
+        if let own = rangeState.corruptSSTables[generation] { throw own.reason }
+        guard compaction.held.contains(generation) else { return }
+        throw rangeState.corruptSSTables.min { $0.key < $1.key }?.value.reason ?? .cancelled
     }
 }

@@ -11,18 +11,18 @@ extension ShardStore {
         // Stop logging writes to the table, because such records would never be marked as flushed.
         if isDropped { table.isDropped = true }
         await maintenance.scheduler.stopCompaction(of: table)
-        defer { table.compactionBarrierCount -= 1 }
+        defer { table.compaction.removeBarrier() }
         await maintenance.flusher.flushGate.enter()
         defer { maintenance.flusher.flushGate.leave() }
         // A drop that waited for another drop must not touch a new table with the same ID.
         guard self.table(table.id) === table else { return }
         // Count it even if the edit fails, because the edit may have reached the disk.
-        table.truncationCount += 1
+        table.counters.truncationCount += 1
         if !isDropped { observer?.truncated(table) }
         _ = maintenance.flusher.freeze(table)
         let doomed: [FrozenMemtable] = table.frozen
         let files: [LiveSSTable] = table.sstables
-        let lost: [UInt64] = table.lostFiles.map(\.entry.generation)
+        let lost: [UInt64] = table.rangeState.lostFiles.map(\.entry.generation)
         let position: LogPosition = lastLogged
         do throws(StorageError) {
             try await table.change(nil) { () throws(StorageError) in
@@ -41,7 +41,7 @@ extension ShardStore {
             maintenance.flusher.startFlusher()
             throw error
         }
-        table.postponed = nil
+        table.compaction.clearFailure()
         let unlisted: [LiveSSTable] = doomed.compactMap(\.file)
         for index in table.indexes { directory.retire(index.remove(unlisted.map(\.generation))) }
         directory.retire(files + unlisted)

@@ -185,7 +185,7 @@ public final class ShardStore: @unchecked Sendable {
         mustBeOnLoop()
         if budget.isLimited { try admit(mutation.byteCount) }
         if isClosed || table.isDropped { throw .closed }
-        let weight: UInt64 = TableMeters.weight(of: table.writeCount &+ 1)
+        let weight: UInt64 = TableMeters.weight(of: table.counters.writeCount &+ 1)
         if weight != 0 || sampler != nil { return try measure(mutation, to: table, weight) }
         return try put(mutation, into: table)
     }
@@ -207,7 +207,7 @@ public final class ShardStore: @unchecked Sendable {
             }
         } catch { throw .decoding(error) }
         let isMeasured: Bool =
-            sampler != nil || writes.contains { TableMeters.weight(of: $0.table.writeCount &+ 1) != 0 }
+            sampler != nil || writes.contains { TableMeters.weight(of: $0.table.counters.writeCount &+ 1) != 0 }
         let start: UInt64 = isMeasured ? host.time.monotonicNanoseconds : 0
         let position: LogPosition = try log.append(group: writes, byteCount: byteCount)
         // Defer the flush check: a flush in between would mark the record as flushed before all of it is in memtables.
@@ -219,7 +219,7 @@ public final class ShardStore: @unchecked Sendable {
             try store(mutation.span.bytes, at: position, in: memtable, of: table)
             grown += memtable.byteCount - before
             if isMeasured {
-                record(mutation.span.bytes, in: table, TableMeters.weight(of: table.writeCount), since: start)
+                record(mutation.span.bytes, in: table, TableMeters.weight(of: table.counters.writeCount), since: start)
             }
         }
         return position
@@ -287,7 +287,7 @@ public final class ShardStore: @unchecked Sendable {
     ) throws(StorageError) {
         try memtable.apply(mutation, at: position)
         observer?.applied(mutation, to: table)
-        table.writeCount &+= 1
+        table.counters.writeCount &+= 1
         budget.mutationApplied(mutation.byteCount)
         if table.dead.isWatching, table.dead.wrote(mutation) { table.searchDeadRows() }
     }

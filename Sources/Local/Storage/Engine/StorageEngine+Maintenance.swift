@@ -116,7 +116,7 @@ extension StorageEngine {
     ) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
         let parts: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
             var outcomes: [StorageError?] = []
-            for file in shard.table(id)?.lostFiles ?? [] { outcomes.append(file.reason) }
+            for file in shard.table(id)?.rangeState.lostFiles ?? [] { outcomes.append(file.reason) }
             for file in shard.table(id)?.sstables ?? [] where path == nil || file.table.path == path {
                 do throws(StorageError) {
                     // Reopen it, because the parts that are read at open may have been corrupted since.
@@ -154,7 +154,7 @@ extension StorageEngine {
         try await onEachShard("switch compaction") { (shard) throws(StorageError) in
             for id in tables {
                 guard let table = shard.table(id) else { continue }
-                table.isCompactedByItself = isWanted
+                table.compaction.isAutoCompactionEnabled = isWanted
                 if isWanted { shard.maintenance.scheduler.requestCompaction(table) }
             }
         }
@@ -164,7 +164,7 @@ extension StorageEngine {
     package func compactedByThemselves(_ tables: [UUID]) async throws(StorageError) -> [UUID] {
         let shard: ShardStore = shards[0]
         return try await LoopCall("look at compaction", on: shard.loop, of: host) {
-            tables.filter { shard.table($0)?.isCompactedByItself ?? false }
+            tables.filter { shard.table($0)?.compaction.isAutoCompactionEnabled ?? false }
         }.value()
     }
 
@@ -243,7 +243,7 @@ extension StorageEngine {
     /// keyspace's `durable_writes`.
     package func makeDurable(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
         try await onEachShard("flush unlogged writes") { (shard) throws(StorageError) in
-            guard let table = shard.table(id), !table.wasAlwaysLogged, table.hasUnflushed(tokens) else { return }
+            guard let table = shard.table(id), table.logging != .always, table.hasUnflushed(tokens) else { return }
             try await shard.maintenance.flusher.flush(table)
         }
         try await commitLog.sync()

@@ -232,7 +232,8 @@ extension StorageEngine {
             for id in shard.tableIDs {
                 guard let table = shard.table(id) else { continue }
                 shard.maintenance.scheduler.requestCompaction(table)
-                shard.maintenance.corruption.lookAgain(at: table.lostFiles.map(\.entry.generation), of: table)
+                shard.maintenance.corruption.lookAgain(
+                    at: table.rangeState.lostFiles.map(\.entry.generation), of: table)
                 shard.maintenance.corruption.resumeInterruptedHealing(of: table)
             }
             shard.maintenance.scheduler.waitForQuiet()

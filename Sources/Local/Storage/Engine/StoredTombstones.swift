@@ -43,8 +43,8 @@ extension TableStore {
                 oldestSeconds: statistics.minLocalDeletionSeconds,
                 hidesOthers: others.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
                     || memtables.contains { $0.statistics.minimumTimestamp <= statistics.maxTimestamp },
-                meetsDamage: damaged[file.generation] != nil || incompleteRanges.intersects(tokens)
-                    || lostFiles.contains { $0.entry.tokens.overlaps(tokens) })
+                meetsDamage: rangeState.corruptSSTables[file.generation] != nil || incompleteRanges.intersects(tokens)
+                    || rangeState.lostFiles.contains { $0.entry.tokens.overlaps(tokens) })
         }
     }
 }

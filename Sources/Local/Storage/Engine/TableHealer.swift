@@ -36,19 +36,18 @@ struct TableHealer {
     private func mendOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
         guard shard.isOpen else { throw .overloaded }
         var losses: [UInt64: TokenRanges] = [:]
-        for generation in table.damaged.keys.sorted() {
+        for generation in table.rangeState.corruptSSTables.keys.sorted() {
             try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
             losses[generation] = try await shard.maintenance.corruption.examine(generation, of: table)
         }
         let lost = TokenRanges(losses.values.flatMap(\.runs))
         var deletions: DeletionSummary = losses.filter { !$0.value.isEmpty }.keys.reduce(.none) { sum, generation in
-            sum.merged(with: table.damaged[generation]?.entry.deletions ?? .none)
+            sum.merged(with: table.rangeState.corruptSSTables[generation]?.entry.deletions ?? .none)
         }
-        let unopenedCount: Int = table.lostFiles.count
+        let unopenedCount: Int = table.rangeState.lostFiles.count
         var held: Set<UInt64> = []
         defer {
-            table.held.subtract(held)
-            table.forgetPlans()
+            table.compaction.release(held)
             shard.maintenance.scheduler.requestCompaction(table)
         }
         if !lost.isEmpty {
@@ -65,7 +64,7 @@ struct TableHealer {
             // An SSTable that has reappeared must be kept, and held like the others.
             for (generation, tokens) in losses.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
                 try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
-                guard table.damaged[generation]?.lost == tokens else { return false }
+                guard table.rangeState.corruptSSTables[generation]?.lost == tokens else { return false }
             }
             // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
             guard proof.runs.isEmpty || held.isSubset(of: table.sstables.map(\.generation)) else { throw .cancelled }
@@ -92,8 +91,7 @@ struct TableHealer {
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
         let files: [LiveSSTable] = table.sstables.filter { $0.table.tokens.map { lost.intersects($0) } ?? false }
-        table.held.formUnion(files.map(\.generation))
-        table.forgetPlans()
+        table.compaction.hold(files.map(\.generation))
         return Set(files.map(\.generation))
     }
 
@@ -165,9 +163,9 @@ struct TableHealer {
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> Written? {
         guard shard.isOpen else { throw .overloaded }
-        guard let damaged = table.damaged[generation] else { return nil }
+        guard let damaged = table.rangeState.corruptSSTables[generation] else { return nil }
         if !damaged.isReadable { try await shard.backups.keepRecoverable(unopened: damaged, of: table) }
-        if !lost.isEmpty || table.owned != nil {
+        if !lost.isEmpty || table.rangeState.owned != nil {
             try await shard.backups.keepRecoverable(
                 table.sstables.filter { $0.generation == generation }, of: table, for: .corrupt)
             try await shard.directory.renewLossSalts(of: [table])
@@ -176,7 +174,7 @@ struct TableHealer {
             return try await rewrite(generation, without: lost)
         } catch {
             // More data has become unreadable since the SSTable was examined, so it must be examined again.
-            if case .damaged = error { table.damaged[generation]?.lost = nil }
+            if case .damaged = error { table.rangeState.corruptSSTables[generation]?.lost = nil }
             throw error
         }
     }
@@ -190,7 +188,7 @@ struct TableHealer {
     ) async throws(StorageError) -> Written? {
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
-        guard table.compactionBarrierCount == 0, !shard.isClosed else { throw .cancelled }
+        guard !table.compaction.isBlocked, !shard.isClosed else { throw .cancelled }
         return try await table.change(lost.runs) { () throws(StorageError) in
             var written = Written()
             if !table.sstables([generation]).isEmpty {
@@ -203,7 +201,7 @@ struct TableHealer {
                 guard isDone else { throw .cancelled }
                 return written
             }
-            guard table.damaged[generation] != nil else { return nil }
+            guard table.rangeState.corruptSSTables[generation] != nil else { return nil }
             try await shard.directory.editManifest { $0.replace([generation], with: [], in: table.id) }
             table.replaceSSTables(removing: [generation], adding: [])
             await shard.directory.removeUnlisted(generation)
@@ -221,7 +219,7 @@ struct TableHealer {
     ) async throws(StorageError) -> ScrubOutcome {
         try await shard.maintenance.flusher.flush(table)
         var outcome = ScrubOutcome()
-        for generation in table.sstables.map(\.generation) + table.lostFiles.map(\.entry.generation) {
+        for generation in table.sstables.map(\.generation) + table.rangeState.lostFiles.map(\.entry.generation) {
             outcome.fileCount += 1
             var attempt = 1
             while true {
@@ -248,7 +246,7 @@ struct TableHealer {
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
         guard let damaged = shard.maintenance.corruption.described(generation, of: table) else {
             // Self-healing rewrites the SSTables that it holds, if necessary.
-            if !table.held.contains(generation) { try await rewrite(generation, without: lost) }
+            if !table.compaction.held.contains(generation) { try await rewrite(generation, without: lost) }
             return nil
         }
         var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await mend(damaged))
@@ -258,7 +256,9 @@ struct TableHealer {
         }
         // The SSTable may have reappeared during the attempt to heal it.
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
-        if let now = table.damaged[generation], now.lost != lost { return try await scrub(generation, mend: mend) }
+        if let now = table.rangeState.corruptSSTables[generation], now.lost != lost {
+            return try await scrub(generation, mend: mend)
+        }
         if found.fate == .lost, mayUncover(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
         let written: Written? = try await renew(generation, without: lost)
         found.savedPartitionCount = written?.partitionCount ?? 0
@@ -268,7 +268,7 @@ struct TableHealer {
 
     /// Reads a live SSTable in full and records any corruption.
     private func lookForDamage(in generation: UInt64) async throws(StorageError) {
-        guard table.damaged[generation] == nil,
+        guard table.rangeState.corruptSSTables[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
         else { return }
         let lost: TokenRanges = try await file.table.survey()
@@ -280,7 +280,7 @@ struct TableHealer {
 
     /// Whether other SSTables have rows in the lost tokens that this SSTable's tombstones may have shadowed.
     private func mayUncover(_ lost: TokenRanges, hiddenBy generation: UInt64) -> Bool {
-        if table.damaged[generation]?.entry.deletions == DeletionSummary.none { return false }
+        if table.rangeState.corruptSSTables[generation]?.entry.deletions == DeletionSummary.none { return false }
         return table.sstables.contains { other in
             other.generation != generation && other.table.tokens.map { lost.intersects($0) } ?? false
         }
@@ -291,7 +291,9 @@ extension StorageEngine {
     /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
     package func mend(_ file: SetAsideFile, fetch: @escaping HealingFetch) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
-            if table.damaged[file.generation] != nil { try await TableHealer(table, in: shard).mend(fetch: fetch) }
+            if table.rangeState.corruptSSTables[file.generation] != nil {
+                try await TableHealer(table, in: shard).mend(fetch: fetch)
+            }
         }
     }
 
@@ -299,10 +301,13 @@ extension StorageEngine {
     /// before they become live, so that healing removes the deleted ones even if the node restarts in between.
     package func noteIncompleteSource(for file: SetAsideFile) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
-            for generation in table.damaged.keys.sorted() { table.damaged[generation]?.isTainted = true }
+            for generation in table.rangeState.corruptSSTables.keys.sorted() {
+                table.rangeState.corruptSSTables[generation]?.isTainted = true
+            }
             try await shard.directory.editManifest { manifest in
                 manifest.change(table.id) { entry in
-                    for index in entry.files.indices where table.damaged[entry.files[index].generation] != nil {
+                    for index in entry.files.indices
+                    where table.rangeState.corruptSSTables[entry.files[index].generation] != nil {
                         entry.files[index].deletions = .tainted
                     }
                 }

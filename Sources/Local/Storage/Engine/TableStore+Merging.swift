@@ -7,30 +7,17 @@ extension TableStore {
     /// Returns the live SSTables with the given generations.
     func sstables(_ generations: [UInt64]) -> [LiveSSTable] { sstables.filter { generations.contains($0.generation) } }
 
-    // MARK: Claims
-
-    /// Prevents SSTables from being selected for another compaction.
-    func claim(_ generations: [UInt64]) {
-        claimed.formUnion(generations)
-        forgetPlans()
-    }
-
-    func unclaim(_ generations: [UInt64]) {
-        claimed.subtract(generations)
-        forgetPlans()
-    }
-
     // MARK: Compaction requests
 
     /// Whether the strategy may have any work to do.
     var isWorthALook: Bool {
-        sstables.count > 1 || !foreignSuspects.isEmpty
+        sstables.count > 1 || !rangeState.cleanupCandidates.isEmpty
             || sstables.contains { $0.table.flaw != nil || $0.table.statistics.tombstoneCount > 0 }
     }
 
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
-        postponed != nil || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
+        compaction.failure != nil || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
 
     var scene: CompactionScene {
@@ -39,21 +26,21 @@ extension TableStore {
         scene.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
         scene.shardCount = shard.shardCount
         scene.isQuiet = shard.maintenance.scheduler.isQuiet
-        if flushCount > 0 { scene.flushByteCount = max(scene.flushByteCount, flushedByteCount / flushCount) }
+        if let mean = counters.meanFlushByteCount { scene.flushByteCount = max(scene.flushByteCount, mean) }
         return scene
     }
 
     /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
     var wishes: [MergeWish] {
-        if let known = knownWishes { return known }
+        if let known = compaction.cachedRequests { return known }
         var wishes: [MergeWish] = []
-        let free: [LiveSSTable] = mergeable.filter { !claimed.contains($0.generation) }
+        let free: [LiveSSTable] = mergeable.filter { !compaction.claimed.contains($0.generation) }
         func wish(_ kind: MergeWish.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
             wishes.append(
                 MergeWish(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
-        if strategy.common.isEnabled {
+        if compaction.strategy.common.isEnabled {
             let expired: [LiveSSTable] = expiredFiles(among: free)
             // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
@@ -64,22 +51,24 @@ extension TableStore {
             let rest: [LiveSSTable] = free.filter { file in
                 file.table.flaw == nil && !expired.contains { $0.generation == file.generation }
             }
-            for plan in strategy.plans(rest.map { candidate($0) }, scene) {
+            for plan in compaction.strategy.plans(rest.map { candidate($0) }, scene) {
                 wish(.merge, rest.filter { plan.generations.contains($0.generation) })
             }
             if wishes.isEmpty, let (kind, files) = wishForTextCopies(among: rest) { wish(kind, files) }
         }
-        if wishes.isEmpty, owned != nil {
-            for file in free where foreignSuspects.contains(file.generation) { wish(.clean, [file]) }
+        if wishes.isEmpty, rangeState.owned != nil {
+            for file in free where rangeState.cleanupCandidates.contains(file.generation) { wish(.clean, [file]) }
         }
-        knownWishes = wishes
+        compaction.cachedRequests = wishes
         return wishes
     }
 
     /// Deduplicating text copies waits until streams and other compactions have finished. It is skipped for time
     /// windows: a streamed SSTable spans all windows, and merging them would keep old ones from being dropped in full.
     private func wishForTextCopies(among files: [LiveSSTable]) -> (MergeWish.Kind, [LiveSSTable])? {
-        guard shard.maintenance.scheduler.isQuiet, claimed.isEmpty, !(strategy is TimeWindowStrategy) else {
+        guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
+            !(compaction.strategy is TimeWindowStrategy)
+        else {
             return nil
         }
         for group in textIndexes.flatMap(\.copies.groups) {
@@ -88,8 +77,6 @@ extension TableStore {
         }
         return textIndexes.contains { $0.copies.wantsLook(at: files, $0) } ? (.findCopies, files) : nil
     }
-
-    func forgetPlans() { knownWishes = nil }
 
     private func candidate(_ file: LiveSSTable) -> CompactionCandidate {
         var candidate = CompactionCandidate(file, shard: shard.tokens)
@@ -126,7 +113,7 @@ extension TableStore {
 
     /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `gone`.
     private func mayHide(_ file: LiveSSTable, ifGone gone: Set<UInt64>) -> Bool {
-        if !lostFiles.isEmpty { return true }
+        if !rangeState.lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
         let memtables: [Memtable] = (memtable.map { [$0] } ?? []) + frozen.map(\.memtable)
         if memtables.contains(where: { !$0.isEmpty && $0.statistics.minimumTimestamp <= timestamp }) { return true }
@@ -152,7 +139,7 @@ extension TableStore {
     /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
     var waitingDepth: Int {
         guard sstables.count >= WritePace.slowDepth else { return 0 }
-        var unmerged: Set<UInt64> = claimed
+        var unmerged: Set<UInt64> = compaction.claimed
         for wish in wishes where wish.kind == .merge { unmerged.formUnion(wish.generations) }
         return OverlapSet.depth(sstables.filter { unmerged.contains($0.generation) }.map(\.entry.tokens))
     }
@@ -166,7 +153,7 @@ extension TableStore {
     /// table. The overlap check runs per partition, so it sees writes and flushes that occur during the compaction.
     func purge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
         var purge: CompactionPurge = tombstonePurge(compacting: inputs)
-        purge.owned = owned
+        purge.owned = rangeState.owned
         return purge
     }
 
@@ -193,7 +180,7 @@ extension TableStore {
                 limit = min(limit, older.memtable.statistics.minimumTimestamp)
             }
             // The contents of an SSTable that cannot be opened are unknown.
-            if lostFiles.contains(where: { $0.entry.tokens.contains(token) }) { return .min }
+            if rangeState.lostFiles.contains(where: { $0.entry.tokens.contains(token) }) { return .min }
             for sstable in sstables where !generations.contains(sstable.generation) {
                 guard sstable.table.mightContain(token, shard.cache) else { continue }
                 limit = min(limit, sstable.table.statistics.minTimestamp)

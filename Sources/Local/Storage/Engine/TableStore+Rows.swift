@@ -48,10 +48,10 @@ extension TableStore {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
-        guard frozen.count <= 1, refusingFiles.isEmpty else { return .needsCursor }
-        readCount &+= 1
+        guard frozen.count <= 1, rangeState.sstablesRejectingReads.isEmpty else { return .needsCursor }
+        counters.readCount &+= 1
         if let sampler = shard.sampler { sampler.noteRead(id, wanted.key) }
-        let weight: UInt64 = TableMeters.weight(of: readCount)
+        let weight: UInt64 = TableMeters.weight(of: counters.readCount)
         do throws(StorageError) {
             if weight == 0 { return try find(wanted, shard, &scratch) }
             return try measure(wanted, weight, shard, &scratch)
@@ -105,8 +105,7 @@ extension TableStore {
             fileCount += 1
         }
         shard.lastFileCount = fileCount
-        filterPassCount &+= fileCount
-        filterMistakeCount &+= found.mistakeCount
+        counters.recordFilterPasses(fileCount, falsePositiveCount: found.mistakeCount)
         shard.lastShadow = found.shadow
         shard.lastReadPosition = found.position
         if found.count == 0 { return .none }
@@ -119,7 +118,7 @@ extension TableStore {
 
     /// Undoes the read count, because the cursor counts the read.
     private func needsCursor() -> RowAnswer {
-        readCount &-= 1
+        counters.readCount &-= 1
         return .needsCursor
     }
 

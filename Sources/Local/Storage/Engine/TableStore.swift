@@ -7,13 +7,28 @@ public import Primitives
 /// `Sendable` is unchecked because it is used only on the shard's event loop. Requests arrive through `ShardStore`,
 /// which callers can reach only by running on that loop.
 public final class TableStore: @unchecked Sendable {
+    /// Whether writes go to the commit log, and whether they always have.
+    enum Logging {
+        case off
+        /// Every write since startup has been logged.
+        case always
+        /// Writes are logged again, but the memtables may have earlier ones that the commit log lacks.
+        case resumed
+    }
+
     public internal(set) var definition: TableDefinition
     /// Whether writes go to the commit log (the keyspace's `durable_writes`).
-    public internal(set) var isLogged: Bool { didSet { if isLogged != oldValue { noteLogging() } } }
+    public internal(set) var isLogged: Bool {
+        get { logging != .off }
+        set {
+            guard newValue != isLogged else { return }
+            logging = newValue ? .resumed : .off
+            renewUnloggedSalt()
+        }
+    }
+    private(set) var logging: Logging
     /// Part of the counter ID. It is not persisted, because unlogged counts can be lost undetectably.
     private(set) var unloggedSalt: UInt64 = 0
-    /// False if the memtables may have writes that the commit log lacks, even though `isLogged` is true by now.
-    private(set) var wasAlwaysLogged: Bool
     /// Whether the table is missing from the engine's schema. Its data is kept but not queried.
     public internal(set) var isOrphan: Bool
     /// Whether the table is being dropped or has been dropped, in which case it rejects writes.
@@ -27,24 +42,14 @@ public final class TableStore: @unchecked Sendable {
     var frozen: [FrozenMemtable] = []
     /// Sorted by maximum timestamp, newest first.
     private(set) var sstables: [LiveSSTable] = []
-    /// The corrupt SSTables by generation, including those that cannot be opened and so are not in `sstables`.
-    var damaged: [UInt64: DamagedFile] = [:] {
-        didSet {
-            lostFiles = damaged.values.filter { !$0.isReadable }.sorted { $0.entry.generation < $1.entry.generation }
-            refusingFiles = damaged.values.filter { !$0.refused.isEmpty }.sorted {
-                $0.entry.generation < $1.entry.generation
-            }
-            forgetPlans()
-        }
+    /// Every change invalidates the compaction requests, which depend on it.
+    var rangeState = TableRangeState() {
+        didSet { compaction.invalidateRequests() }
     }
-    /// The corrupt SSTables that cannot be opened. Their contents are unknown.
-    private(set) var lostFiles: [DamagedFile] = []
-    /// The corrupt SSTables that make all reads of some tokens fail.
-    private(set) var refusingFiles: [DamagedFile] = []
+    /// Whether rows have been removed since `rangeState.owned` was set.
+    var hasDroppedForeignRows = false
     /// `TableDefinition.incarnation`. Hot: once per write.
     public private(set) var incarnation: UInt64 = 0
-    /// The generations of SSTables that are excluded from compaction while a corrupt one is healed.
-    var held: Set<UInt64> = []
     unowned let shard: ShardStore
 
     /// Whether every regular column is single-cell and not a counter.
@@ -56,72 +61,27 @@ public final class TableStore: @unchecked Sendable {
     /// Set for a table with a change feed and for its change log, by the layer that maintains them.
     public var capturesChanges: Bool = false
 
-    var writeCount = 0
-    var readCount = 0
-    /// The number of partition range reads.
-    var rangeCount = 0
-    /// The number of filter positives in single-partition reads, and the number of false positives among them.
-    var filterPassCount = 0
-    var filterMistakeCount = 0
+    var counters = TableCounters()
     var meters = TableMeters()
-    var flushCount = 0
-    var compactionCount = 0
-    /// The number of truncations since startup.
-    var truncationCount = 0
-    /// Bytes that compactions have written.
-    var compactedByteCount = 0
-    /// Bytes that flushes have written.
-    var flushedByteCount = 0
-    /// Whether automatic compaction is enabled (`nodetool disableautocompaction`).
-    var isCompactedByItself = true
+    var compaction = CompactionState()
     /// Shared by running compactions, and held exclusively by tasks that must exclude them.
     let mergeGate: MergeGate
-    /// The running compactions.
-    var merges: [ActiveCompaction] = []
-    /// The generations of SSTables that are being compacted or are about to be.
-    var claimed: Set<UInt64> = []
-    /// The cached compaction requests, or nil if they must be recomputed.
-    var knownWishes: [MergeWish]?
-    /// The error that kept the last compaction from starting or finishing, or nil if it succeeded.
-    var postponed: StorageError?
-    private(set) var strategy: any CompactionStrategy = UnifiedStrategy()
-    /// The number of fully expired SSTables that were dropped without being read.
-    var droppedFileCount = 0
-    /// Compactions start only while this is 0.
-    var compactionBarrierCount = 0
-    /// The tokens that the node owns; nil for all.
-    var owned: TokenRanges?
-    /// Whether rows have been removed since `owned` was set.
-    var hasDroppedForeignRows = false
-    /// The generations of SSTables that may contain unowned partitions and have not been checked yet.
-    var foreignSuspects: Set<UInt64> = [] {
-        didSet { forgetPlans() }
-    }
-    /// The number of SSTables that cleanup has rewritten or removed.
-    var cleanedCount = 0
-    /// The cached hashes of the SSTables' contents.
-    var hashes = HashTree()
-    /// The number of changes to the logical contents of the SSTables. Compactions do not count.
-    var contentChangeCount: UInt64 = 0
+    var hashCache = HashCache()
     /// The known dead clustering ranges.
     let dead = DeadRows()
     var indexes: [TableIndex] = []
-    /// The number of content changes that are, or are about to be, in the manifest but are not yet visible to reads.
-    var contentChangesUnderWay = 0
 
     init(_ definition: TableDefinition, isLogged: Bool, isOrphan: Bool = false, shard: ShardStore) {
         self.definition = definition
-        self.isLogged = isLogged
-        self.wasAlwaysLogged = isLogged
+        self.logging = isLogged ? .always : .off
         self.isOrphan = isOrphan
         self.shard = shard
         self.mergeGate = MergeGate { [unowned shard] in shard.maintenance.scheduler.startMergers() }
         noteDefinition()
-        noteLogging()
+        renewUnloggedSalt()
     }
 
-    private func noteLogging() {
-        wasAlwaysLogged = wasAlwaysLogged && isLogged
+    private func renewUnloggedSalt() {
         if definition.isCounter, !isLogged { unloggedSalt = shard.host.entropy.next() }
     }
 
@@ -147,8 +107,7 @@ public final class TableStore: @unchecked Sendable {
 
     private func noteDefinition() {
         incarnation = definition.incarnation
-        strategy = CompactionStrategies.makeLeniently(definition.options.compaction)
-        forgetPlans()
+        compaction.setStrategy(CompactionStrategies.makeLeniently(definition.options.compaction))
         noteIndexes()
         simpleColumns = definition.regulars.filter { !$0.type.isMultiCell && $0.type != .counter }.map(\.id).sorted()
         isMultiCellFree = simpleColumns.count == definition.regulars.count
@@ -159,9 +118,8 @@ public final class TableStore: @unchecked Sendable {
     /// Records that the SSTables' contents changed in `tokens`, or everywhere if nil. Call it in the same synchronous
     /// step that adds or removes the SSTables.
     package func markChanged(_ tokens: ClosedRange<Token>? = nil) {
-        contentChangeCount &+= 1
         dead.forget()
-        if let tokens { hashes.forget(tokens) } else { hashes.forgetAll() }
+        hashCache.invalidate(tokens)
     }
 
     /// Runs `body`, which changes the SSTables' contents in `tokens`, or everywhere if nil. The cached hashes are
@@ -174,9 +132,9 @@ public final class TableStore: @unchecked Sendable {
             for run in tokens { markChanged(run) }
         }
         mark()
-        contentChangesUnderWay += 1
+        hashCache.beginChange()
         defer {
-            contentChangesUnderWay -= 1
+            hashCache.endChange()
             mark()
         }
         return try await body()
@@ -187,8 +145,8 @@ public final class TableStore: @unchecked Sendable {
         // The uncompacted remainder of an input is added back under the same generation.
         let gone: [UInt64] = removed.filter { generation in !added.contains { $0.generation == generation } }
         if !gone.isEmpty { forgetDamage(of: gone, isReplaced: !added.isEmpty) }
-        forgetPlans()
-        if contentChangesUnderWay > 0 { dead.forget() }
+        compaction.invalidateRequests()
+        if hashCache.isChanging { dead.forget() }
         sstables.removeAll { removed.contains($0.generation) }
         for index in indexes { shard.directory.retire(index.remove(gone)) }
         for file in added { shard.maintenance.corruption.watch(file, of: self) }
@@ -220,7 +178,8 @@ public final class TableStore: @unchecked Sendable {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = frozen.map { $0.memtable.makeCursor(command) }
         if let memtable { sources.append(memtable.makeCursor(command)) }
-        for file in sstables where isWanted(file.entry.deletions) && damaged[file.generation] == nil {
+        for file in sstables where isWanted(file.entry.deletions) && rangeState.corruptSSTables[file.generation] == nil
+        {
             if file.canHold(command, shard.cache) { sources.append(file.table.makeCursor(command, cache: shard.cache)) }
         }
         return ReadCursor(sources: sources, isReversed: command.isReversed)
@@ -250,15 +209,17 @@ public final class TableStore: @unchecked Sendable {
 
     /// The tokens for which this shard has lost, or may have lost, data of the table.
     package var incompleteRanges: TokenRanges {
-        TokenRanges(damaged.values.flatMap { $0.lost?.runs ?? [$0.entry.tokens] })
+        TokenRanges(rangeState.corruptSSTables.values.flatMap { $0.lost?.runs ?? [$0.entry.tokens] })
     }
 
     /// Whether this shard has lost, or may have lost, data for a token.
-    package func isIncomplete(_ token: Token) -> Bool { !damaged.isEmpty && incompleteRanges.contains(token) }
+    package func isIncomplete(_ token: Token) -> Bool {
+        !rangeState.corruptSSTables.isEmpty && incompleteRanges.contains(token)
+    }
 
     /// Returns failing cursors for the corrupt SSTables that reject reads of some of the requested tokens.
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
-        if refusingFiles.isEmpty { return [] }
+        if rangeState.sstablesRejectingReads.isEmpty { return [] }
         #if PLANTS
         if Plant.isOn(.countIncompleteReplica) { return [] }
         #endif
@@ -267,24 +228,30 @@ public final class TableStore: @unchecked Sendable {
             command.partitions.start < PartitionPosition.after(run.upperBound)
                 && PartitionPosition.before(run.lowerBound) < command.partitions.end
         }
-        return refusingFiles.filter { $0.refused.contains(where: isWanted) }.map { LostSource($0.reason) }
+        return rangeState.sstablesRejectingReads.filter { $0.refused.contains(where: isWanted) }.map {
+            LostSource($0.reason)
+        }
     }
 
     private func forgetDamage(of removed: [UInt64], isReplaced: Bool) {
         let gone: [LiveSSTable] = sstables.filter { removed.contains($0.generation) }
         if isReplaced {
-            for file in gone where file.table.flaw != nil || damaged[file.generation] != nil {
+            for file in gone where file.table.flaw != nil || rangeState.corruptSSTables[file.generation] != nil {
                 shard.health.noteMended()
             }
         }
-        shard.health.forget(gone.map(\.table.path) + removed.compactMap { damaged[$0]?.path })
-        for generation in removed where damaged[generation] != nil { damaged[generation] = nil }
+        shard.health.forget(gone.map(\.table.path) + removed.compactMap { rangeState.corruptSSTables[$0]?.path })
+        for generation in removed where rangeState.corruptSSTables[generation] != nil {
+            rangeState.corruptSSTables[generation] = nil
+        }
     }
 
     /// The SSTables that are eligible for compaction.
     var mergeable: [LiveSSTable] {
-        if damaged.isEmpty, held.isEmpty { return sstables }
-        return sstables.filter { damaged[$0.generation] == nil && !held.contains($0.generation) }
+        if rangeState.corruptSSTables.isEmpty, compaction.held.isEmpty { return sstables }
+        return sstables.filter {
+            rangeState.corruptSSTables[$0.generation] == nil && !compaction.held.contains($0.generation)
+        }
     }
 
     /// Counts a cursor read and starts measuring it.
@@ -294,7 +261,7 @@ public final class TableStore: @unchecked Sendable {
             isRange = false
             if let sampler = shard.sampler { key.withUnsafeBytes { sampler.noteRead(id, $0) } }
         }
-        if isRange { rangeCount &+= 1 } else { readCount &+= 1 }
+        if isRange { counters.rangeCount &+= 1 } else { counters.readCount &+= 1 }
         return ReadMeter(self, isRange: isRange, memtableCount: frozen.count + (memtable == nil ? 0 : 1))
     }
 
@@ -316,7 +283,7 @@ public final class TableStore: @unchecked Sendable {
     public var statistics: TableStatistics { statistics(withPartitions: true) }
 
     func statistics(withPartitions: Bool) -> TableStatistics {
-        var result = TableStatistics()
+        var result = TableStatistics(counters)
         if let memtable { TableStore.count(memtable, into: &result) }
         for entry in frozen { TableStore.count(entry.memtable, into: &result) }
         let seconds: Int64 = withPartitions ? shard.host.time.wallSeconds : 0
@@ -339,24 +306,14 @@ public final class TableStore: @unchecked Sendable {
         }
         result.estimatedPartitionCount += result.memtablePartitionCount
         result.sstableCount = sstables.count
-        result.writeCount = writeCount
-        result.readCount = readCount
-        result.filterPassCount = filterPassCount
-        result.filterMistakeCount = filterMistakeCount
-        result.flushCount = flushCount
-        result.rangeCount = rangeCount
-        result.flushedByteCount = flushedByteCount
-        result.compactedByteCount = compactedByteCount
-        result.compactionCount = compactionCount
         result.isFlushPending = !frozen.isEmpty
-        result.isCompacting = !merges.isEmpty
-        result.droppedFileCount = droppedFileCount
+        result.isCompacting = !compaction.active.isEmpty
         result.readDepth = readDepth
         let waiting: MergeBacklog = backlog
         result.waitingMergeCount = waiting.mergeCount
         result.waitingFileCount = waiting.fileCount
         result.waitingByteCount = waiting.byteCount
-        result.postponed = postponed
+        result.postponed = compaction.failure
         return result
     }
 

@@ -33,7 +33,7 @@ final class HashTreeSaver: @unchecked Sendable {
     var hashSave: ShardManifest.HashSave? {
         var tables: [ShardManifest.HashSave.Table] = []
         for id in shard.tableIDs {
-            guard let tree = shard.table(id)?.hashes, tree.isSaved else { continue }
+            guard let tree = shard.table(id)?.hashCache.tree, tree.isSaved else { continue }
             tables.append(ShardManifest.HashSave.Table(id: id, stale: tree.stale))
         }
         return tables.isEmpty ? nil : ShardManifest.HashSave(number: hashSaveNumber, tables: tables)
@@ -49,7 +49,7 @@ final class HashTreeSaver: @unchecked Sendable {
                 guard let table = shard.table(entry.table),
                     let known = save.tables.first(where: { $0.id == entry.table })
                 else { continue }
-                table.hashes = entry.tree.restored(without: known.stale)
+                table.hashCache.tree = entry.tree.restored(without: known.stale)
             }
         } catch {
             // The hashes will be recomputed from the tables.
@@ -60,7 +60,7 @@ final class HashTreeSaver: @unchecked Sendable {
     func saveHashes() async {
         await hashGate.enter()
         defer { hashGate.leave() }
-        guard shard.tableIDs.contains(where: { shard.table($0)?.hashes.hasUnsaved == true }) else { return }
+        guard shard.tableIDs.contains(where: { shard.table($0)?.hashCache.tree.hasUnsaved == true }) else { return }
         let former: UInt64 = hashSaveNumber
         var body = ByteWriter()
         do throws(StorageError) {
@@ -69,17 +69,17 @@ final class HashTreeSaver: @unchecked Sendable {
             try await shard.directory.editManifest { [self] _ in
                 hashSaveNumber = former &+ 1
                 for id in shard.tableIDs {
-                    guard let table = shard.table(id), !table.hashes.isEmpty else { continue }
+                    guard let table = shard.table(id), !table.hashCache.tree.isEmpty else { continue }
                     body.write(id.high)
                     body.write(id.low)
-                    table.hashes.save(to: &body)
+                    table.hashCache.tree.save(to: &body)
                 }
             }
             let bytes: [UInt8] = body.array()
             savedHashByteCount = bytes.count
             try await hashFile(former &+ 1).write(bytes)
         } catch {
-            for id in shard.tableIDs { shard.table(id)?.hashes.saveFailed() }
+            for id in shard.tableIDs { shard.table(id)?.hashCache.tree.saveFailed() }
             return
         }
         do throws(DiskError) {

@@ -29,7 +29,7 @@ package struct HashedLeaves: Sendable, Equatable {
 extension TableStore {
     /// Returns the last hashed leaf that contains a token, clipped to the shard's tokens, or nil if there is none.
     package func knownLeaf(at token: Token) -> ClosedRange<Token>? {
-        guard let leaf = hashes.cut(at: token), leaf.contains(token) else { return nil }
+        guard let leaf = hashCache.tree.cut(at: token), leaf.contains(token) else { return nil }
         return leaf
     }
 
@@ -70,7 +70,7 @@ extension TableStore {
         var result = HashedLeaves()
         var index = 0
         while index < leaves.count {
-            if mode == .cached, let known = hashes.leaf(leaves[index], frame) {
+            if mode == .cached, let known = hashCache.tree.leaf(leaves[index], frame) {
                 result.hashes.append(known.hash)
                 result.knownCount += 1
                 index += 1
@@ -78,18 +78,18 @@ extension TableStore {
             }
             if index > 0, shard.host.time.monotonicNanoseconds > deadline { return result }
             var end: Int = index + 1
-            while end < leaves.count, mode != .cached || hashes.leaf(leaves[end], frame) == nil { end += 1 }
+            while end < leaves.count, mode != .cached || hashCache.tree.leaf(leaves[end], frame) == nil { end += 1 }
             let scan = HashScan(Array(leaves[index..<end]), frame, deadline: deadline)
-            let changeCount: UInt64 = contentChangeCount
+            let version: UInt64 = hashCache.version
             let cursor: ReadCursor = fileCursor(scan.command, isLong: end - index > 64)
             try await scan.run(cursor, time: shard.host.time, throttle: shard.hashThrottle)
             if mode == .verify {
                 result.wrongCount += scan.done.count { leaf in
-                    hashes.leaf(leaf.tokens, frame).map { $0.hash != leaf.hash } ?? false
+                    hashCache.tree.leaf(leaf.tokens, frame).map { $0.hash != leaf.hash } ?? false
                 }
             }
             // The hashes reflect the start of the scan, so cache them only if nothing has changed since.
-            if changeCount == contentChangeCount { keep(scan.done) }
+            if hashCache.acceptsHashes(of: version) { keep(scan.done) }
             result.hashes += scan.done.map(\.hash)
             result.readByteCount += scan.readByteCount
             index += scan.done.count
@@ -99,9 +99,8 @@ extension TableStore {
 
     /// Caches leaf hashes, except those that a pending flush will invalidate.
     private func keep(_ leaves: [HashTree.Leaf]) {
-        if contentChangesUnderWay > 0 { return }
         defer { shard.maintenance.hashSaver.saveHashesSoon() }
-        hashes.put(
+        hashCache.tree.put(
             frozen.isEmpty
                 ? leaves
                 : leaves.filter { leaf in

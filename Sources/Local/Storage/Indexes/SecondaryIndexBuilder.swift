@@ -91,7 +91,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                 indexQueue.removeFirst()
                 guard !table.textIndexes.isEmpty else { continue }
                 // Duplicate texts can now be found.
-                table.forgetPlans()
+                table.compaction.invalidateRequests()
                 shard.maintenance.scheduler.requestCompaction(table)
                 continue
             }

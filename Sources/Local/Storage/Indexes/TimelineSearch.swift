@@ -143,7 +143,7 @@ extension TableStore {
         await mergeGate.enter()
         defer { mergeGate.leave() }
         let expired: [LiveSSTable] = mergeable.filter { $0.maximumTimestamp <= cutoff && $0.table.flaw == nil }
-        guard let newest = expired.first?.maximumTimestamp, compactionBarrierCount == 0 else { return }
+        guard let newest = expired.first?.maximumTimestamp, !compaction.isBlocked else { return }
         try await record(newest)
         if shard.isClosed || isDropped { return }
         try await change(nil) { () throws(StorageError) in try await shard.maintenance.compactor.drop(expired, of: self)

@@ -111,7 +111,7 @@ extension TableStore {
 
     /// Checks each full-text index for duplicates, and invalidates the compaction plans.
     func findTextCopies(among files: [LiveSSTable]) async throws(StorageError) {
-        defer { forgetPlans() }
+        defer { compaction.invalidateRequests() }
         for index in textIndexes where index.copies.wantsLook(at: files, index) {
             do throws(StorageError) {
                 index.copies = try await TextCopies.find(among: files, index, shard)

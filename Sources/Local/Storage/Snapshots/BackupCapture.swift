@@ -26,10 +26,11 @@ extension StorageEngine {
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
             // Cleanup runs one SSTable at a time, so unowned tokens may have rows whose tombstones are gone.
-            capture.lacking = table.incompleteRanges.union(TokenRanges(table.owned?.missing(in: shard.tokens) ?? []))
+            capture.lacking = table.incompleteRanges.union(
+                TokenRanges(table.rangeState.owned?.missing(in: shard.tokens) ?? []))
             for file in table.sstables {
                 guard let tokens = file.table.tokens else { continue }
-                guard table.damaged[file.generation] == nil else {
+                guard table.rangeState.corruptSSTables[file.generation] == nil else {
                     capture.lacking = capture.lacking.union(TokenRanges([tokens]))
                     continue
                 }

@@ -101,7 +101,7 @@ final class ShardBackups: @unchecked Sendable {
                 throw StorageError(error)
             }
         }
-        for file in table.lostFiles {
+        for file in table.rangeState.lostFiles {
             do throws(DiskError) {
                 try await host.disk.link(
                     file.path, to: "\(directory)/\(index)-\(SSTableName.file(file.entry.generation))")

@@ -59,7 +59,7 @@ final class ReadMeter {
     }
 
     func abandon() {
-        if isRange { table.rangeCount &-= 1 } else { table.readCount &-= 1 }
+        if isRange { table.counters.rangeCount &-= 1 } else { table.counters.readCount &-= 1 }
     }
 
     /// Records a finished or aborted read.
@@ -74,8 +74,7 @@ final class ReadMeter {
         } else {
             table.meters.readNanoseconds.record(taken)
             table.meters.filesPerRead.record(UInt64(max(0, sources - memtableCount)))
-            table.filterPassCount &+= max(0, sources - memtableCount)
-            table.filterMistakeCount &+= absent
+            table.counters.recordFilterPasses(max(0, sources - memtableCount), falsePositiveCount: absent)
         }
         table.meters.rowsPerRead.record(UInt64(max(0, rows)))
         table.meters.tombstonesPerRead.record(UInt64(max(0, tombstones)))

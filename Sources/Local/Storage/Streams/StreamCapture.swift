@@ -98,11 +98,11 @@ struct ShardCapture: Sendable {
         self.shard = table.shard
         self.lacking = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
         // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
-        let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.owned?.missing(in: $0) ?? [] })
+        let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.rangeState.owned?.missing(in: $0) ?? [] })
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
             if foreign.intersects(tokens) { avoided[file.table.path] = foreign }
-            if let damaged = table.damaged[file.generation] {
+            if let damaged = table.rangeState.corruptSSTables[file.generation] {
                 // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would
                 // detect them.
                 rest.append(file.table)
@@ -141,7 +141,7 @@ extension StorageEngine {
                     return ShardCapture(of: shard)
                 }
                 try await shard.maintenance.flusher.flush(table)
-                for generation in table.damaged.keys.sorted() {
+                for generation in table.rangeState.corruptSSTables.keys.sorted() {
                     try await shard.maintenance.corruption.examine(generation, of: table)
                 }
                 // The table may have been dropped, or even recreated, during the flush.

@@ -199,7 +199,7 @@ final class ShardIngest: @unchecked Sendable {
         self.shard = shard
         self.table = table
         self.fileByteCountLimit = fileByteCountLimit
-        self.truncationCount = table.truncationCount
+        self.truncationCount = table.counters.truncationCount
     }
 
     func endRows() async throws(StorageError) {
@@ -212,7 +212,7 @@ final class ShardIngest: @unchecked Sendable {
     /// Whether the table is still the one that the ingest started with. A recreated table has a different store.
     var outcome: TableIngest.Outcome {
         guard shard.table(table.id) === table, !table.isDropped else { return .gone }
-        return table.truncationCount == truncationCount ? .live : .truncated
+        return table.counters.truncationCount == truncationCount ? .live : .truncated
     }
 
     func commit(_ origin: FileOrigin) async throws(StorageError) -> TableIngest.Outcome {

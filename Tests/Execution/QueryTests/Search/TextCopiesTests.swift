@@ -48,7 +48,7 @@ import Testing
     func copiesOfTextsAreCompacted(again: Range<Int>, delay: Int, isCompacted: Bool) throws {
         let node = try node([(0..<300, 0), (again, delay)])
         try expectRowCount(isCompacted ? 300 : 300 + again.count, node)
-        #expect(try withTable(of: node) { $0.compactionCount } == (isCompacted ? 1 : 0))
+        #expect(try withTable(of: node) { $0.counters.compactionCount } == (isCompacted ? 1 : 0))
     }
 
     @Test(arguments: [
@@ -117,13 +117,13 @@ import Testing
     /// Otherwise the scheduler takes its compactions again and again, and none of them runs.
     @Test func aTableLeavesTheQueueWhenItsAutomaticCompactionIsDisabled() throws {
         let node = try node([(0..<100, 0), (0..<100, 0)], compaction: Self.disabled)
-        try withTable(of: node) { $0.compactionBarrierCount += 1 }
+        try withTable(of: node) { $0.compaction.addBarrier() }
         try node.run("ALTER TABLE t WITH compaction = \(Self.enabled)")
         let counts = try withTable(of: node) { table in
             let scheduler = table.shard.maintenance.scheduler
             let before = scheduler.compactionQueue.count { $0 === table }
-            table.isCompactedByItself = false
-            table.compactionBarrierCount -= 1
+            table.compaction.isAutoCompactionEnabled = false
+            table.compaction.removeBarrier()
             scheduler.startMergers()
             return [before, scheduler.compactionQueue.count { $0 === table }, scheduler.mergers.count]
         }

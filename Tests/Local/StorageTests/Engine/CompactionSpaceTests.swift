@@ -202,13 +202,13 @@ import Testing
     @Test(arguments: [false, true]) func aPostponedCompactionIsForgottenWhenItIsNoLongerNeeded(truncates: Bool) throws {
         try onNearlyFullDisk { test, table, disk in
             disk.faults.capacityByteCount = nil
-            table.postponed = .outOfSpace("full")
+            table.compaction.recordFailure(.outOfSpace("full"))
             if truncates {
                 try await table.shard.truncate(table, isDropped: false)
             } else {
                 try await test.engine.compact(table: EngineChange.table)
             }
-            #expect(table.postponed == nil)
+            #expect(table.compaction.failure == nil)
         }
     }
 }

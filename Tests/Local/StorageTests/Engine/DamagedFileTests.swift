@@ -82,7 +82,7 @@ import Testing
             for round in 1...8 { try await DamagedFileTests.write(0..<20, to: test, at: Int64(round) * 100) }
             try await test.host.time.sleep(for: .seconds(5))
             #expect(table.sstables.count < 6)
-            #expect(table.damaged.count == 1 && test.engine.health.setAside.count == 1)
+            #expect(table.rangeState.corruptSSTables.count == 1 && test.engine.health.setAside.count == 1)
             let lost: TokenRanges = try #require(test.engine.health.setAside.first?.lost)
             #expect(!lost.isEmpty && lost.share < 0.2)
             #expect(try await DamagedFileTests.count(test, 20..<300).1 > 0)
@@ -102,7 +102,7 @@ import Testing
             }
             let (found, failed) = try await DamagedFileTests.count(test)
             #expect(found == 300 && failed == 0)
-            #expect(table.damaged.isEmpty && test.engine.health.setAside.isEmpty)
+            #expect(table.rangeState.corruptSSTables.isEmpty && test.engine.health.setAside.isEmpty)
         }
     }
 
@@ -140,7 +140,7 @@ import Testing
     @Test func aFileThatIsMissingDoesNotKeepTheNodeFromStarting() throws {
         let damage: Damage = { disk, path in disk.vanish(path) }
         try run(after: damage) { test, table, _ in
-            #expect(test.engine.health.setAside.count == 1 && table.lostFiles.count == 1)
+            #expect(test.engine.health.setAside.count == 1 && table.rangeState.lostFiles.count == 1)
             let (found, failed) = try await DamagedFileTests.count(test)
             #expect(found == 0 && failed == 300)
             await #expect(throws: StorageError.self) { try await test.visible(now: test.host.time.wallSeconds) }
@@ -189,7 +189,7 @@ import Testing
             #expect(found > 0 && failed > 0 && found + failed == 300)
             for round in 1...8 { try await DamagedFileTests.write(0..<20, to: test, at: Int64(round) * 100) }
             try await test.host.time.sleep(for: .seconds(5))
-            #expect(table.sstables.count < 6 && table.damaged.count == 1)
+            #expect(table.sstables.count < 6 && table.rangeState.corruptSSTables.count == 1)
             let lost: TokenRanges = try #require(test.engine.health.setAside.first?.lost)
             let missing: Int = (0..<300).count { lost.contains(DamagedFileTests.insert($0).token) }
             #expect(missing == failed)
@@ -205,7 +205,8 @@ import Testing
                 let counted: (found: Int, failed: Int) = try await DamagedFileTests.count(test)
                 #expect(counted == (300, 0), "offset \(offset)")
                 // It was written anew.
-                #expect(test.engine.health.setAside.isEmpty && table.damaged.isEmpty, "offset \(offset)")
+                #expect(
+                    test.engine.health.setAside.isEmpty && table.rangeState.corruptSSTables.isEmpty, "offset \(offset)")
                 #expect(test.engine.health.mendedCount == 1, "offset \(offset)")
             }
         }
@@ -217,7 +218,7 @@ import Testing
             _ = try await DamagedFileTests.count(test)
             try await test.host.time.sleep(for: .seconds(1))
             let file: LiveSSTable = try #require(table.sstables.first)
-            let lost: TokenRanges = try #require(table.damaged[file.generation]?.lost)
+            let lost: TokenRanges = try #require(table.rangeState.corruptSSTables[file.generation]?.lost)
             disk.flipBit(3, ofByte: file.byteCount / 2, in: file.table.path)
             await #expect(throws: StorageError.self) {
                 _ = try await readAll(
@@ -236,7 +237,7 @@ import Testing
             let missing: Int = (0..<300).count { lost.contains(DamagedFileTests.insert($0).token) }
             #expect(missing > 0 && missing < 50)
             #expect(try await test.visible(now: test.host.time.wallSeconds).count == 300 - missing)
-            #expect(table.damaged.isEmpty)
+            #expect(table.rangeState.corruptSSTables.isEmpty)
         }
     }
 }

@@ -111,7 +111,7 @@ import Testing
             }
             let table: TableStore = try #require(shard.table(EngineChange.table))
             #expect(flushCount > 1 && table.sstables.count == 4 + flushCount)
-            #expect(shard.maintenance.scheduler.mergers.isEmpty && table.compactionCount == 0)
+            #expect(shard.maintenance.scheduler.mergers.isEmpty && table.counters.compactionCount == 0)
         }
     }
 
@@ -274,7 +274,7 @@ import Testing
                 try await test.engine.flush(tables: [small])
                 try await host.time.sleep(for: .seconds(1))
             }
-            #expect(shard.table(EngineChange.table)?.merges.count == 1)
+            #expect(shard.table(EngineChange.table)?.compaction.active.count == 1)
             #expect((shard.table(small)?.sstables.count ?? .max) < 8)
             test.engine.setCompactionThroughput(0)
             try await large.value()

@@ -176,7 +176,7 @@ import Testing
                 try await host.time.sleep(for: .seconds(70))
             }
             try await host.time.sleep(for: .seconds(200))
-            #expect(table.droppedFileCount == 2)
+            #expect(table.counters.droppedFileCount == 2)
             #expect(table.sstables.count == 1)
             #expect(try await test.visible(now: host.time.wallSeconds).count == 1)
         }
@@ -199,7 +199,7 @@ import Testing
                 try await test.engine.flush()
             }
             try await host.time.sleep(for: .seconds(250))
-            #expect(table.sstables.isEmpty && table.droppedFileCount == 2)
+            #expect(table.sstables.isEmpty && table.counters.droppedFileCount == 2)
         }
     }
 
