@@ -39,13 +39,13 @@ package final class NodeChanges: Sendable {
         let report: ChangeCapture.StaleImageReporter = { [weak self] in self?.warnOfStaleImage(in: $0, $1) }
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
-                replica.changes = ChangeCapture(shard, clock: ledger.clock, tables: tables, reportStaleImage: report) {
+                let changes = ChangeCapture(shard, clock: ledger.clock, tables: tables, reportStaleImage: report) {
                     [weak self] record, log in
                     guard let self else { return nil }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
                         .publish(record, to: log)
                 }
-                replica.changes?.take(schema)
+                replica.bind(changes, schema)
             }
         }
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }

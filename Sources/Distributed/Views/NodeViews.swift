@@ -50,13 +50,7 @@ package final class NodeViews: @unchecked Sendable {
     package func start(_ schema: Schema) async throws {
         checker.register()
         for (index, writer) in writers.enumerated() {
-            try await node.replica.run(on: index) { [requests] replica in
-                writer.start(schema)
-                // A hint can arrive after the check that followed its outage, and the update that undoes it can be lost.
-                replica.onHintApplied = { [weak writer] table in
-                    if writer?.projections.isEmpty == false { requests.add(table, "hints were delivered") }
-                }
-            }
+            try await node.replica.run(on: index) { _ in writer.start(schema) }
         }
     }
 

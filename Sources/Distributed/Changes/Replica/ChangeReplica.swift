@@ -112,7 +112,7 @@ struct ChangeReplica: Sendable {
     private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ReadAnswer
     {
         let store: ShardStore = shard.replica.store
-        guard let log = store.table(request.log), log.capturesChanges else {
+        guard let log = store.table(request.log), log.writeStages.contains(.feed) else {
             throw ReplicaError.unknownTable(request.log)
         }
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }

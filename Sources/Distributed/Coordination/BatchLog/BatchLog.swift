@@ -287,7 +287,8 @@ package final class BatchLog: Sendable {
             var prepared: [PartitionWrite] = writes
             for (index, write) in writes.enumerated() {
                 let mutation: [UInt8] = write.mutation
-                guard let id = UUID(mutation.span.bytes), let table = shard.store.table(id), table.capturesChanges,
+                guard let id = UUID(mutation.span.bytes), let table = shard.store.table(id),
+                    table.writeStages.contains(.feed),
                     let change = try await shard.changes?.replays.prepare(mutation, of: table)
                 else { continue }
                 prepared[index] = PartitionWrite(mutation: change, replication: write.replication)

@@ -51,17 +51,14 @@ package final class ChangeCapture: @unchecked Sendable {
         replays = ChangeReplays(shard, tables: tables, stamper: stamper, reportStaleImage: reportStaleImage)
     }
 
-    package func take(_ schema: Schema) {
-        func mark(_ value: Bool) {
-            for id in feeds.flatMap({ [$0.key, $0.value.log] }) { replica.store.table(id)?.capturesChanges = value }
-        }
-        mark(false)
+    /// Switches to a schema, and returns the IDs of the tables whose writes need this stage.
+    func take(_ schema: Schema) -> [UUID] {
         feeds = [:]
         for (base, log) in schema.changeFeeds {
             feeds[base.id] = Feed(log: log.id, eventCount: log.changeFeed?.eventCount ?? 0)
         }
-        mark(true)
         truncationBounds = truncationBounds.filter { feeds[$0.key] != nil }
+        return feeds.flatMap { [$0.key, $0.value.log] }
     }
 
     /// Orders the next truncation after `time`. A slow write would otherwise pull it ahead of acknowledged writes.
@@ -121,16 +118,16 @@ package final class ChangeCapture: @unchecked Sendable {
         defer { pending?.end() }
         do { change = try await withCounterImage(change, of: table) } catch { throw .storage(error) }
         for _ in 0..<ChangeCapture.attemptLimit {
-            let position: LogPosition
+            let position: LogPosition?
             do throws(ReplicaError) {
-                position = try await applyOnce(pending?.bytes ?? change, to: table, ticket)
+                position = try await replica.applyAfterFeed(pending?.bytes ?? change, to: table, ticket)
             } catch {
-                guard error == .lateChange || error == .needsRead else { throw error }
-                if error == .needsRead { continue }
+                guard error == .lateChange else { throw error }
                 pending?.end()
                 do { pending = try await restamp(change, of: table, ticket) } catch { throw .storage(error) }
                 continue
             }
+            guard let position else { continue }
             if let pending { try await publish(pending.bytes, of: table, ticket) }
             return position
         }
@@ -161,7 +158,7 @@ package final class ChangeCapture: @unchecked Sendable {
         guard let log = replica.store.table(id) else { throw .unknownTable(id) }
         let change: [UInt8] = record.change
         let row: [UInt8] = encoder.mutation(change.span.bytes, record.layout, record.stamp, record.history, in: id)
-        let position: LogPosition = try await replica.applyWithPatience(row, to: log, WriteTicket(.repair)) {
+        let position: LogPosition = try await replica.applyToStorage(row, to: log, WriteTicket(.repair)) {
             [self] () throws(ReplicaError) -> [Write] in
             if let placementEpoch, placementEpoch != replica.admission.view?.placementEpoch { throw .otherPlacement }
             guard admits(record.stamp) else { throw .lateChange }
@@ -195,18 +192,6 @@ package final class ChangeCapture: @unchecked Sendable {
         do { attached = try image.attached(to: change) } catch { throw .decoding(error) }
         let stamp: ChangeStamp = ChangeStamp(id: ChangeStamper.derivedID(of: change))
         return try ChangeStamper.layout(of: attached.span.bytes).bytes(of: attached.span.bytes, stamped: stamp)
-    }
-
-    private func applyOnce(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
-        -> LogPosition
-    {
-        if table.readsBeforeWriting, let views = replica.views {
-            return try await views.apply(change, to: table, ticket)
-        }
-        return try await replica.applyWithPatience(change, to: table, ticket) { () throws(ReplicaError) -> [Write] in
-            if table.readsBeforeWriting { throw .needsRead }
-            return []
-        }
     }
 
     private func publish(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {

@@ -50,7 +50,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         let rule: AnswerRule = try attainableRule(plan, level)
         let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
         let canLead: Bool = plan.isLocalReader && !isIncomplete(table, for: deltas)
-        let hasFeed: Bool = table?.capturesChanges == true
+        let hasFeed: Bool = table?.writeStages.contains(.feed) == true
         if canLead, !hasFeed {
             return try await lead(
                 deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
@@ -218,7 +218,8 @@ package final class CounterCoordinator: @unchecked Sendable {
             do throws(DecodingError) {
                 mutation = try deltas.counted(by: &shards, number: numbers.next())
             } catch { throw .decoding(error) }
-            let change: PendingChange? = table.capturesChanges ? try await beginChange(mutation, deltas, table) : nil
+            let change: PendingChange? =
+                table.writeStages.contains(.feed) ? try await beginChange(mutation, deltas, table) : nil
             if let change { mutation = change.bytes }
             do throws(ReplicaError) {
                 return (mutation, try await replica.applyWithPatience(mutation, to: table, ticket), ticket, change)

@@ -214,7 +214,7 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Whether a commit that a local truncation has made obsolete may be acknowledged anyway.
     private func mayDiscard(_ ticket: WriteTicket, in target: TableStore) -> Bool {
         // Every acknowledged write must be in its feed, and this one would follow the truncation that removed it.
-        if target.capturesChanges { return false }
+        if target.writeStages.contains(.feed) { return false }
         // If its promisers had finished the truncation, it only seems older by this node's clock. A hint will bring it.
         guard let known = ticket.truncation else { return true }
         return known < shard.admission.truncations?.announced(target.id) ?? 0

@@ -21,7 +21,7 @@ public enum ReplicaError: Error, Equatable, Sendable {
     case truncated(Int64)
     /// The mutation was stored for so long that it could undo a deletion. It must never be applied.
     case obsolete
-    /// The table has or is a materialized view, so the write needs `applyWithPatience`.
+    /// The table has the views stage, but the caller cannot wait for its read, or view maintenance has stopped.
     case needsRead
     /// The change has missed its position in the table's feed. Either a reader has passed its time and no quorum has it
     /// under a later one, or it is a Paxos decision that a truncation has overtaken.
@@ -33,7 +33,7 @@ extension ReplicaError {
     /// Whether the same mutation may be applied after a wait.
     var isTemporary: Bool {
         switch self {
-        case .storage(.overloaded), .schemaBehind, .needsRead, .lateChange: true
+        case .storage(.overloaded), .schemaBehind, .lateChange: true
         default: false
         }
     }
@@ -52,7 +52,7 @@ extension ReplicaError {
 
 /// This node as a replica on one shard. It performs the writes and reads of local and remote coordinators.
 ///
-///     mutation ─▶ admission ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
+///     mutation ─▶ admission ─▶ write stages ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
 ///     page request ─▶ cursor ─▶ page
 ///
 /// `Sendable` is unchecked because all of its state is used only on its loop.
@@ -64,12 +64,12 @@ public final class ReplicaShard: @unchecked Sendable {
     var missed: MissedWrites?
     /// The second before which all writes to a token of a table are known to be on all replicas. Set at start.
     package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
-    /// Set at start.
-    package var views: (any ViewMaintenance)?
-    /// Set at start.
-    package var changes: ChangeCapture?
-    /// Called with the table ID of each hint once it has been applied or found to be shadowed. Set at start.
-    package var onHintApplied: ((UUID) -> Void)?
+    /// Performs the feed stage.
+    package private(set) var changes: ChangeCapture?
+    /// Performs the views stage; nil again once view maintenance has stopped.
+    private var views: (any ViewMaintenance)?
+    /// The tables that have each stage in the current schema.
+    private var stagedTables: (feed: [UUID], views: [UUID]) = ([], [])
     /// Wakes the writes that wait for a schema.
     private let schema = AppliedEpoch()
     private let durability = DurabilityQueue()
@@ -125,6 +125,35 @@ public final class ReplicaShard: @unchecked Sendable {
             durability.fail(failure)
             noteFailure(failure)
         }
+    }
+
+    // MARK: Write stages
+
+    /// Starts the feed stage. Called once, on the loop.
+    package func bind(_ changes: ChangeCapture, _ schema: Schema) {
+        self.changes = changes
+        move(.feed, from: &stagedTables.feed, to: changes.take(schema))
+    }
+
+    /// Starts the views stage. Called once, on the loop.
+    package func bind(_ views: any ViewMaintenance, _ schema: Schema) {
+        self.views = views
+        move(.views, from: &stagedTables.views, to: views.take(schema))
+    }
+
+    /// Makes further writes to tables with the views stage fail. Called on the loop.
+    package func stopViews() { views = nil }
+
+    /// Computes the write stages of all tables, for a schema whose tables storage already has. Called on the loop.
+    package func updateWriteStages(for schema: Schema) {
+        if let tables = views?.take(schema) { move(.views, from: &stagedTables.views, to: tables) }
+        if let tables = changes?.take(schema) { move(.feed, from: &stagedTables.feed, to: tables) }
+    }
+
+    private func move(_ stage: WriteStages, from current: inout [UUID], to tables: [UUID]) {
+        for id in current { store.table(id)?.writeStages.remove(stage) }
+        for id in tables { store.table(id)?.writeStages.insert(stage) }
+        current = tables
     }
 
     // MARK: Writes
@@ -201,7 +230,9 @@ public final class ReplicaShard: @unchecked Sendable {
         if ticket.origin == .hint || ticket.origin == .batchLog && ticket.schemaEpoch != nil {
             let rest: [UInt8]? = await unshadowedPart(of: mutation, in: table)
             try admission.check(mutation.span.bytes, table, ticket)
-            if table.capturesChanges, rest != mutation { try await changes?.record(mutation, of: table, ticket) }
+            if table.writeStages.contains(.feed), rest != mutation {
+                try await changes?.record(mutation, of: table, ticket)
+            }
             guard let rest else { return noteApplied(ticket, to: id) }
             mutation = rest
         }
@@ -214,7 +245,7 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     private func noteApplied(_ ticket: WriteTicket, to table: UUID) {
-        if ticket.origin == .hint { onHintApplied?(table) }
+        if ticket.origin == .hint { views?.noteAppliedHint(to: table) }
     }
 
     /// Returns the part of a hint or replayed batch that must be stored, or nil if there is none.
@@ -233,41 +264,66 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    /// Applies a mutation once there is space for it and this shard has its schema. It is checked again after each
-    /// wait.
+    /// Passes a mutation through its table's write stages, once there is space for it and this shard has its schema.
+    /// The mutation is checked, and the stages are read, again after each wait.
     ///
-    /// - Parameter derived: returns the view updates to write in the same commit log record; called on each attempt.
-    /// - Throws: `.storage(.overloaded)` or `.schemaBehind` on timeout, and whatever `write` throws.
+    /// - Throws: `.storage(.overloaded)` or `.schemaBehind` on timeout, and whatever admission or a stage throws.
     package func applyWithPatience(
-        _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket,
-        with derived: (() throws(ReplicaError) -> [(mutation: [UInt8], table: TableStore)])? = nil
+        _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket
     ) async throws(ReplicaError) -> LogPosition {
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ ReplicaShard.patienceNanoseconds
-        var hasTurn = false
+        var wait: AdmissionWait = AdmissionWait(byteCount: mutation.count, on: self)
         while true {
             do throws(ReplicaError) {
-                return try store.attempt(hasTurn: hasTurn) { () throws(ReplicaError) in
-                    guard let derived else { return try write(mutation.span.bytes, to: table, ticket) }
-                    return try write(mutation, to: table, ticket, with: try derived())
+                let position: LogPosition? = try store.attempt(hasTurn: wait.hasTurn) { () throws(ReplicaError) in
+                    try writeImmediately(mutation.span.bytes, to: table, ticket)
                 }
+                guard let position else { break }
+                return position
             } catch {
-                if error == .lateChange || error == .needsRead, derived == nil, table.capturesChanges, let changes {
-                    return try await changes.apply(mutation, to: table, ticket)
-                }
-                if case .needsRead = error, derived == nil, let views {
-                    return try await views.apply(mutation, to: table, ticket)
-                }
-                if case .schemaBehind(let epoch) = error {
-                    try await waitForSchema(epoch)
-                    continue
-                }
-                guard case .storage(.overloaded) = error, host.time.monotonicNanoseconds < deadline else { throw error }
+                if error == .lateChange { break }
+                try await wait.pause(after: error, on: self)
             }
-            hasTurn = await withUnsafeContinuation { (waiter: UnsafeContinuation<Bool, Never>) in
-                store.backpressure.waitForTurn(byteCount: mutation.count, until: deadline) {
-                    waiter.resume(returning: $0)
+        }
+        // A stage has to wait, so the first one takes over the write.
+        if table.writeStages.contains(.feed), let changes {
+            return try await changes.apply(mutation, to: table, ticket)
+        }
+        guard let views else { throw .needsRead }
+        return try await views.apply(mutation, to: table, ticket)
+    }
+
+    /// Passes a change from the feed stage to the next one.
+    ///
+    /// - Returns: nil, with nothing applied, if the table gained the views stage during a wait or that stage has stopped.
+    func applyAfterFeed(
+        _ change: [UInt8], to table: TableStore, _ ticket: WriteTicket
+    ) async throws(ReplicaError) -> LogPosition? {
+        if table.writeStages.contains(.views), let views { return try await views.apply(change, to: table, ticket) }
+        var wait: AdmissionWait = AdmissionWait(byteCount: change.count, on: self)
+        while !table.writeStages.contains(.views) {
+            do throws(ReplicaError) {
+                return try store.attempt(hasTurn: wait.hasTurn) { () throws(ReplicaError) -> LogPosition in
+                    try write(change, to: table, ticket, with: [])
                 }
-            }
+            } catch { try await wait.pause(after: error, on: self) }
+        }
+        return nil
+    }
+
+    /// Passes a mutation from the last stage to storage. It waits and throws as `applyWithPatience` does.
+    ///
+    /// - Parameter derived: returns the view updates to write in the same commit log record; called on each attempt.
+    package func applyToStorage(
+        _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket,
+        with derived: () throws(ReplicaError) -> [(mutation: [UInt8], table: TableStore)]
+    ) async throws(ReplicaError) -> LogPosition {
+        var wait: AdmissionWait = AdmissionWait(byteCount: mutation.count, on: self)
+        while true {
+            do throws(ReplicaError) {
+                return try store.attempt(hasTurn: wait.hasTurn) { () throws(ReplicaError) in
+                    try write(mutation, to: table, ticket, with: try derived())
+                }
+            } catch { try await wait.pause(after: error, on: self) }
         }
     }
 
@@ -295,18 +351,32 @@ public final class ReplicaShard: @unchecked Sendable {
         return epoch < table.incarnation
     }
 
-    /// Checks a mutation and applies it, without waiting. Every mutation reaches storage through `write`.
+    /// As `writeImmediately`, for a table that is known to have no views.
     ///
-    /// Hot: once per write.
-    ///
-    /// - Returns: Its position in the commit log, which must be durable before it is acknowledged.
-    /// - Throws: if `WriteAdmission` or storage rejects the mutation, in which case nothing was applied.
+    /// - Throws: `.needsRead` if it has.
     public func write(
         _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
     ) throws(ReplicaError) -> LogPosition {
+        guard let position = try writeImmediately(mutation, to: table, ticket) else { throw .needsRead }
+        return position
+    }
+
+    /// Checks a mutation and applies it, without waiting.
+    ///
+    /// Hot: once per write.
+    ///
+    /// - Returns: Its position in the commit log, which must be durable before it is acknowledged. Nil, with nothing
+    ///   applied, if the table has the views stage; the write then needs `applyWithPatience`.
+    /// - Throws: if `WriteAdmission`, the feed or storage rejects the mutation, in which case nothing was applied.
+    public func writeImmediately(
+        _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
+    ) throws(ReplicaError) -> LogPosition? {
         try admission.check(mutation, table, ticket)
-        if table.readsBeforeWriting { throw .needsRead }
-        if table.capturesChanges, let changes { return try changes.write(mutation, to: table, ticket, with: []) }
+        let stages: WriteStages = table.writeStages
+        if !stages.isEmpty {
+            if stages.contains(.views) { return nil }
+            if let changes { return try changes.write(mutation, to: table, ticket, with: []) }
+        }
         do throws(StorageError) {
             return try store.apply(mutation, to: table)
         } catch { throw .storage(error) }
@@ -317,7 +387,7 @@ public final class ReplicaShard: @unchecked Sendable {
         with derived: [(mutation: [UInt8], table: TableStore)]
     ) throws(ReplicaError) -> LogPosition {
         try admission.check(mutation.span.bytes, table, ticket)
-        if table.capturesChanges, let changes {
+        if table.writeStages.contains(.feed), let changes {
             return try changes.write(mutation.span.bytes, to: table, ticket, with: derived)
         }
         do throws(StorageError) {

@@ -92,7 +92,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return writeLater([UInt8](copying: body), ticket, sender, reply)
         }
         do throws(ReplicaError) {
-            let position: LogPosition = try replica.write(body, to: table, ticket)
+            guard let position = try replica.writeImmediately(body, to: table, ticket) else {
+                return writeLater([UInt8](copying: body), ticket, sender, reply)
+            }
             if reply.isTraced { messages.trace(of: reply)?.addWrite(to: table) }
             let tag: Int = free.last ?? waiting.count
             guard replica.wait(for: position, self, tag: UInt64(tag)) else { return acknowledge(reply) }

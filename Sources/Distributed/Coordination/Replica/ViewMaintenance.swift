@@ -1,10 +1,15 @@
 package import DataModel
+package import Primitives
 package import Storage
 
-/// Applies one shard's writes to materialized views and their base tables, which need a read first. Called on its loop.
+/// The views stage of one shard: writes to materialized views and their base tables, which need a read first. Called on
+/// its loop.
 package protocol ViewMaintenance: AnyObject, Sendable {
-    /// Sets `TableStore.readsBeforeWriting` for a schema whose tables storage already has.
-    func take(_ schema: Schema)
+    /// Switches to a schema, and returns the IDs of the tables whose writes need this stage.
+    func take(_ schema: Schema) -> [UUID]
+
+    /// Called once a hint has been applied to a table or found to be shadowed.
+    func noteAppliedHint(to table: UUID)
 
     /// As `ReplicaShard.applyWithPatience`.
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)

@@ -91,7 +91,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
         guard operations.usedCount < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
-        if table?.capturesChanges == true, let change = try replica.changes?.stamper.begin(mutation) {
+        if table?.writeStages.contains(.feed) == true, let change = try replica.changes?.stamper.begin(mutation) {
             let bytes: [UInt8] = change.bytes
             let operation: WriteOperation = begin(
                 bytes.span.bytes, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
@@ -235,7 +235,9 @@ public final class WriteCoordinator: @unchecked Sendable {
         // A replayed batch may need a read (`LateMutation`).
         if operation.ticket.origin == .batchLog { return writeHereLater([UInt8](copying: mutation), operation) }
         do throws(ReplicaError) {
-            let position: LogPosition = try replica.write(mutation, to: table, operation.ticket)
+            guard let position = try replica.writeImmediately(mutation, to: table, operation.ticket) else {
+                return writeHereLater([UInt8](copying: mutation), operation)
+            }
             operation.trace?.addWrite(to: table)
             if !replica.wait(
                 for: position, operation, tag: operation.generation, timeoutMilliseconds: timeoutMilliseconds)

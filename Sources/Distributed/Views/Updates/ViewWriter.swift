@@ -49,32 +49,32 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
 
     /// Takes over the writes that concern views. Called on the loop, before the shard accepts writes.
     func start(_ schema: Schema) {
-        replica.views = self
         replica.store.onFilesAdded = { [self] table in
             let base: UUID = table.definition.view?.baseID ?? table.id
             if projections[base] != nil { requestCheck(base, "SSTables were streamed or imported") }
         }
-        take(schema)
+        replica.bind(self, schema)
     }
 
     /// Makes further writes that concern views fail. Called on the loop.
     func stop() {
         delivery.stop()
-        replica.views = nil
+        replica.stopViews()
         replica.store.onFilesAdded = nil
     }
 
-    func take(_ schema: Schema) {
-        func mark(_ value: Bool) {
-            for id in [UUID](projections.keys) + keyedViews.keys { replica.store.table(id)?.readsBeforeWriting = value }
-        }
-        mark(false)
+    func take(_ schema: Schema) -> [UUID] {
         (projections, keyedViews, schemaEpoch) = ([:], [:], schema.epoch)
         for projection in ViewProjection.all(in: schema, messages: shard.view.messages) {
             projections[projection.base.id, default: []].append(projection)
             if projection.definition.keyColumnID != nil { keyedViews[projection.view.id] = projection }
         }
-        mark(true)
+        return [UUID](projections.keys) + keyedViews.keys
+    }
+
+    /// A hint can arrive after the check that followed its outage, and the update that undoes it can be lost.
+    func noteAppliedHint(to table: UUID) {
+        if !projections.isEmpty { requestCheck(table, "hints were delivered") }
     }
 
     /// The ticket for updates from rows of a base table that are read after this call.
@@ -93,7 +93,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             // Repairs send differences, which do not show what a row lacks. The view check handles those rows.
             let isWhole: Bool = ticket.origin == .client || ticket.origin == .hint
             let tombstones: [Write] = await staleValues(revealedBy: change, view, table)
-            return try await replica.applyWithPatience(mutation, to: table, ticket, with: { isWhole ? tombstones : [] })
+            return try await replica.applyToStorage(mutation, to: table, ticket, with: { isWhole ? tombstones : [] })
         }
         let (position, end): (LogPosition, Awaited<Bool>?) = try await write(mutation, change, to: table, ticket)
         if let end, [.client, .paxos, .readRepair].contains(ticket.origin) {
@@ -121,7 +121,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             (rows, rest, doubt) = await read(change, in: table)
         }
         // The schema and the ring can change while the write waits, so the updates are derived when it is applied.
-        let position: LogPosition = try await replica.applyWithPatience(mutation, to: table, ticket) {
+        let position: LogPosition = try await replica.applyToStorage(mutation, to: table, ticket) {
             () throws(ReplicaError) -> [Write] in
             if self.delivery.isStopped { throw .storage(.closed) }
             return self.record(try self.updates(of: rows, in: table.id), &batch, besides: mutation.count)

@@ -101,8 +101,7 @@ extension ShardExecutor {
     /// Switches to a new catalog and evicts the statements that are invalid under it.
     func take(_ catalog: Catalog) {
         configuration.catalog = catalog
-        replica.views?.take(catalog.schema)
-        replica.changes?.take(catalog.schema)
+        replica.updateWriteStages(for: catalog.schema)
         replica.reachSchema(epoch: catalog.epoch)
         placements.forget()
         fastStatements.forget()

@@ -14,7 +14,7 @@ extension ShardExecutor {
         _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
     ) throws -> FastOutcome {
         // The general path keeps updates of a table with a change feed from overlapping a truncation.
-        if statement.store.capturesChanges { return .notFast }
+        if statement.store.writeStages.contains(.feed) { return .notFast }
         let work: PartitionWork = PartitionWork(
             table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
         let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, requested: nil, host.time)

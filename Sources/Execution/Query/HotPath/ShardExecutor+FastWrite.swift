@@ -25,7 +25,7 @@ extension ShardExecutor {
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
-        if statement.store.capturesChanges, isTruncating(statement) { return .notFast }
+        if statement.store.writeStages.contains(.feed), isTruncating(statement) { return .notFast }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard let times = try times(statement, token, request.parameters.timestamp),
             try buffers.encodeMutation(statement, token, times)
@@ -38,10 +38,12 @@ extension ShardExecutor {
             // Planned and applied in one iteration of the event loop, so the ticket needs no epochs.
             var ticket: WriteTicket = WriteTicket(.client)
             ticket.isSoleReplica = true
-            return .written(try replica.write(buffers.mutation.span, to: statement.store, ticket))
+            guard let position = try replica.writeImmediately(buffers.mutation.span, to: statement.store, ticket) else {
+                return .notFast
+            }
+            return .written(position)
         } catch {
             if case .storage(.overloaded) = error { return .noRoom }
-            if case .needsRead = error { return .notFast }
             throw coordination.view.refusal(error, statement.table, .simple, level)
         }
     }

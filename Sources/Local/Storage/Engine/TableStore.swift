@@ -56,10 +56,8 @@ public final class TableStore: @unchecked Sendable {
     private(set) var isMultiCellFree: Bool = false
     /// The IDs of the single-cell regular columns, ascending. A read of only these columns may stop early.
     private(set) var simpleColumns: [UInt16] = []
-    /// Set by the layer that maintains materialized views.
-    public var readsBeforeWriting: Bool = false
-    /// Set for a table with a change feed and for its change log, by the layer that maintains them.
-    public var capturesChanges: Bool = false
+    /// Set by the replica when the schema changes. Hot: once per write.
+    public var writeStages: WriteStages = []
 
     var counters = TableCounters()
     var meters = TableMeters()

@@ -56,7 +56,11 @@ extension OperatedCluster {
             try await self[index].carryOut { node in
                 let replica = node.parts.coordination.replica
                 for shard in replica.shards.indices {
-                    try await replica.run(on: shard) { $0.store.table(id)?.readsBeforeWriting = isOn }
+                    try await replica.run(on: shard) { own in
+                        guard let store = own.store.table(id) else { return }
+                        store.writeStages =
+                            isOn ? store.writeStages.union(.views) : store.writeStages.subtracting(.views)
+                    }
                 }
             }
         }
