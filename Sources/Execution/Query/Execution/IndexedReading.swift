@@ -125,7 +125,7 @@ final class IndexedReading: @unchecked Sendable {
             try await reader.read(commands, endsInside: !isComplete, read, plan, context)
             if read.run.isPageFull || read.run.isDone { return true }
         }
-        if isComplete { try read.run.endPartition() }
+        if isComplete { try read.run.leavePartition() }
         return false
     }
 

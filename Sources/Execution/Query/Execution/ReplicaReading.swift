@@ -29,7 +29,7 @@ final class ReplicaReading: @unchecked Sendable {
         self.level = context.consistency
         self.trace = context.trace
         self.isReversed = plan.isReversed
-        run.checksTombstones = false
+        run.tombstones.leaveChecksToReplicas()
     }
 
     /// The outcome of reading a part.
@@ -97,7 +97,7 @@ final class ReplicaReading: @unchecked Sendable {
     private func take(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
         run.beginCommand()
-        let passed: Int = run.pageTombstoneCount
+        let passed: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
             return try await take(only) { try await self.firstPage(only, byteLimit, passed: passed) }
         }
@@ -111,13 +111,13 @@ final class ReplicaReading: @unchecked Sendable {
                     where TombstoneReport.isCause(of: error) && self.run.wantedRowCount < wantedCount
                 {
                     // The tombstones may be beyond the rows that are still needed.
-                    return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
+                    return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
                 } catch let failure as CQLError where ReplicaReading.mayBeCongestion(failure) {
                     // Wait for the other reads. Each reports its error when its part is consumed.
                     for other in sources { _ = try? await other.page() }
                     self.trace?.add("A concurrent read has failed: reading its partition or range alone")
                     do {
-                        return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
+                        return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
                     } catch let again as CQLError where ReplicaReading.mayBeCongestion(again) { throw failure }
                 }
             }
@@ -136,7 +136,8 @@ final class ReplicaReading: @unchecked Sendable {
         for group in mayGroup ? RowLookups.groups(of: parts, in: table) : [] {
             let work: LoopWork<[PageSource], any Error> = LoopWork("read rows", on: proxy.loop, of: proxy.host) {
                 [self] in
-                let sizing: PageSizing = PageSizing(run.plan, perPartitionLimit: run.perPartitionLimit, isRange: false)
+                let sizing: PageSizing = PageSizing(
+                    run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
                 let pages: [MergedPage?] = try await pages(of: group, byteLimit * group.members.count, passed: passed)
                 return zip(group.members, pages).map { member, page in
                     guard let page else { return start(parts[member.index], byteLimit, passed: passed) }
@@ -184,7 +185,7 @@ final class ReplicaReading: @unchecked Sendable {
     private func firstPage(_ part: PlacedRead, _ byteLimit: Int, passed: Int) async throws -> SizedPage {
         var isRange = true
         if case .one = part.command.partitions { isRange = false }
-        let sizing = PageSizing(run.plan, perPartitionLimit: run.perPartitionLimit, isRange: isRange)
+        let sizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: isRange)
         return try await page(part, part.command, sizing, byteLimit, passed: passed)
     }
 
@@ -290,13 +291,13 @@ final class ReplicaReading: @unchecked Sendable {
             while true {
                 let page: MergedPage = sized.merged
                 let earlierRowCount: Int = run.rowCount
-                run.noteTombstones(page.leftOutTombstoneCount)
+                run.tombstones.add(page.leftOutTombstoneCount)
                 let endsInside: Bool = page.covered?.clustering != nil || part.endsInside
                 let isFull: Bool = try await read.drive(
                     run, page.cursor(isReversed: isReversed), on: proxy.loop, endsInside: endsInside)
                 if isFull || run.isDone { return .isEnough }
                 guard let rest = rest(of: command, after: page.covered) else {
-                    if !part.endsInside { try run.endPartition() }
+                    if !part.endsInside { try run.leavePartition() }
                     return .goesOn
                 }
                 if run.isPageFull { return .isEnough }
@@ -304,7 +305,7 @@ final class ReplicaReading: @unchecked Sendable {
                 var sizing: PageSizing = sized.sizing
                 sizing.note(rowCount: run.rowCount - earlierRowCount, skipsRest: run.needsNoMoreOfPartition)
                 sized = try await self.page(
-                    part, command, sizing, ReadWindow.byteLimit(of: 1), passed: run.pageTombstoneCount)
+                    part, command, sizing, ReadWindow.byteLimit(of: 1), passed: run.tombstones.pageCount)
             }
         } catch is PlacementMoved { return .hasMoved([command]) }
     }

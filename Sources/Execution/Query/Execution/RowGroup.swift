@@ -11,6 +11,8 @@ final class RowGroup {
     private var key: [UInt8] = []
     private var clustering: [UInt8] = []
     private(set) var isOpen = false
+    /// For ORDER BY across partitions: the sort key of the group's first row.
+    var order: [UInt8] = []
     private var functionValue: [UInt8]?
     /// The outputs with the values of the group's first row substituted. Empty until there is a row.
     private var first: [CompiledSelector] = []

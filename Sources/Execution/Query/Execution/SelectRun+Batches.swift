@@ -6,9 +6,6 @@ import Storage
 /// Batched row processing. The result is the same as stepping row by row, but rows that are only returned or counted
 /// are handled in bulk.
 extension SelectRun {
-    /// The maximum number of steps between batch attempts. Batches cost more than they save when rows must be merged.
-    private static let longestBatchPause = 64
-
     /// Consumes the cursor's next batch. Returns nil if the read continues.
     ///
     /// - Parameter stepCount: increased by the approximate cost of the batch, in cursor steps.
@@ -16,20 +13,19 @@ extension SelectRun {
         let batch: RowBatch = self.batch
         try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : batchRowLimit, now: now)
         var left: UnsafeBufferPointer<RowBatch.Row> = batch.rows
-        stepsUntilBatch = left.count > 1 ? 0 : batchPause
-        batchPause = left.count > 1 ? 1 : min(batchPause * 2, SelectRun.longestBatchPause)
+        batchSchedule.noteAttempt(rowCount: left.count)
         while let first = left.first {
             if batch.arePartitions {
                 try leavePartition()
                 if isFull { return .pageIsFull }
                 if isDone { return .finished }
-            } else if hasPassedPartition {
+            } else if partition.isSkipped {
                 break
             }
             if let count = sieve?.countUnwanted(left), count > 0 {
-                partitionHasRows = true
-                if group != nil { countInnerPage(count) }
-                if batch.arePartitions { sievedToken = Token(ofKey: left[count - 1].key.bytes) }
+                partition.noteRow()
+                if group != nil { tombstones.countAggregatedRows(count) }
+                if batch.arePartitions { partition.notePrefiltered(upTo: Token(ofKey: left[count - 1].key.bytes)) }
                 stepCount += 1 + count / 8
                 left = UnsafeBufferPointer(rebasing: left[count...])
                 continue
@@ -50,7 +46,7 @@ extension SelectRun {
     /// Resets the work meter and returns its cost in steps. A batch cannot yield, so an expensive row disables batches.
     func takeWorkSteps() -> Int {
         let count: Int = bindings.work.reset() >> 13
-        if count >= SelectRun.stepsInATurn { stepsUntilBatch = .max }
+        if count >= SelectRun.stepsInATurn { batchSchedule.disable() }
         return count
     }
 
@@ -61,22 +57,20 @@ extension SelectRun {
             guard plan.countsEveryRow, group.isOpen else { return 0 }
             while count < batch.count, batch[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
             group.count(rows: count)
-            countInnerPage(count)
+            tombstones.countAggregatedRows(count)
         } else if let projection {
-            let wanted: Int = min(missingRowCount, arePartitions ? .max : remainingInPartition)
+            let wanted: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
             reserve(rowCount: batch.count)
             count = try projection.write(
                 UnsafeBufferPointer(rebasing: batch.prefix(max(0, wanted))), key: arePartitions ? nil : held.key,
                 to: &rows,
-                byteLimit: min(pageByteCount, SelectRun.maximumByteCount))
+                byteLimit: min(limits.pageByteCount, SelectRun.maximumByteCount))
             guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
-            rowCount += count
-            remaining -= count
-            if count > 0 { remainingInPartition = arePartitions ? perPartitionLimit - 1 : remainingInPartition - count }
+            limits.countRows(count, arePartitions: arePartitions)
         }
         guard count > 0 else { return 0 }
-        partitionHasRows = true
-        mark(arePartitions ? batch[count - 1].key : held.key, batch[count - 1].clustering)
+        partition.noteRow()
+        last.set(arePartitions ? batch[count - 1].key : held.key, batch[count - 1].clustering)
         return count
     }
 
@@ -86,6 +80,31 @@ extension SelectRun {
         else { return }
         rows.reserve(min(min(missingRowCount, 1 << 20) * (each + each / 16 + 1), 2 << 20))
     }
+}
+
+/// Decides when a read next tries a batch. Batches cost more than they save when rows must be merged, so the attempts
+/// back off exponentially while they fail.
+struct BatchSchedule {
+    private static let maximumBackoff: Int = 64
+
+    private var stepsUntilAttempt: Int = 4
+    /// The number of steps to wait if the next attempt fails.
+    private var backoff: Int = 1
+
+    var isDue: Bool { stepsUntilAttempt <= 0 }
+
+    /// Starts another request, which tries a batch after its first step.
+    mutating func restart() { (stepsUntilAttempt, backoff) = (1, 1) }
+
+    mutating func countStep() { stepsUntilAttempt &-= 1 }
+
+    /// Records an attempt, which has failed unless it returned several rows.
+    mutating func noteAttempt(rowCount: Int) {
+        stepsUntilAttempt = rowCount > 1 ? 0 : backoff
+        backoff = rowCount > 1 ? 1 : min(backoff * 2, BatchSchedule.maximumBackoff)
+    }
+
+    mutating func disable() { stepsUntilAttempt = .max }
 }
 
 extension SelectPlan {

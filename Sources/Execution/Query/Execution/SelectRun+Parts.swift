@@ -11,7 +11,7 @@ extension SelectRun {
     /// The token of the last partition examined.
     var reachedToken: Token {
         func token(_ key: UnsafeRawBufferPointer) -> Token { key.isEmpty ? .minimum : Token(ofKey: key.bytes) }
-        return max(token(held.key), token(lastKey.unsafeBytes), sievedToken)
+        return max(token(held.key), token(last.key.unsafeBytes), partition.prefilteredToken)
     }
 
     /// Returns a partial run, limited to the rows that this run can still use.
@@ -19,43 +19,40 @@ extension SelectRun {
         var bindings: Bindings = self.bindings
         bindings.work = WorkMeter()
         let part = SelectRun(
-            plan: plan, bindings: bindings, ranking: ranking, limit: remaining, perPartitionLimit: perPartitionLimit,
-            pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
-            pageByteCount: SelectRun.partByteCount, analyzedFilters: analyzedFilters,
-            membershipFilters: membershipFilters)
+            plan: plan, bindings: bindings, ranking: ranking, limit: limits.remaining,
+            perPartitionLimit: limits.perPartitionLimit,
+            pageSize: limits.pageSize == .max ? -1 : max(1, limits.pageSize - rowCount), resuming: nil,
+            tombstones: tombstoneLimit, pageByteCount: SelectRun.partByteCount, filters: filters)
         part.partitionStepCount = partitionStepCount
-        part.innerPageSize = innerPageSize
+        part.tombstones = TombstoneCounter(innerPageSize: tombstones.innerPageSize)
         return part
     }
 
     /// Appends the rows of a partial run. Returns false, and appends nothing, if they do not fit.
     func take(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
-        guard !isCut, part.rowCount <= remaining, pageSize == .max || rowCount + part.rowCount <= pageSize,
-            rows.count + part.rows.count <= SelectRun.maximumByteCount
+        guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= SelectRun.maximumByteCount
         else { return false }
         beginCommand()
-        tombstoneCount += part.tombstoneCount
-        try tombstones.check(pageTombstoneCount)
+        tombstones.add(part.tombstoneCount)
+        try tombstoneLimit.check(tombstones.pageCount)
         guard part.rowCount > 0 else { return true }
         part.rows.withUnsafeBytes { rows.write($0) }
-        rowCount += part.rowCount
-        remaining -= part.rowCount
-        remainingInPartition = part.remainingInPartition
-        mark(part.lastKey.unsafeBytes, part.lastMark.unsafeBytes)
+        limits.append(part.limits)
+        last.set(part.last.key.unsafeBytes, part.last.clustering.unsafeBytes)
         return true
     }
 
     /// Merges the aggregate state of a run whose rows follow those of this run.
     func absorb(_ part: SelectRun) throws(CQLError) {
-        tombstoneCount += part.tombstoneCount
+        tombstones.add(part.tombstoneCount)
         guard let later = part.group, later.isOpen else { return }
         try group?.absorb(later)
-        mark(part.lastKey.unsafeBytes, part.lastMark.unsafeBytes)
+        last.set(part.last.key.unsafeBytes, part.last.clustering.unsafeBytes)
     }
 
     /// Returns the client warning for a read that scanned more than `limit` tombstones.
     func tombstoneWarnings(_ text: String, limit: Int) -> [String] {
-        guard tombstones.isCounted, tombstoneCount > limit else { return [] }
+        guard tombstoneLimit.isCounted, tombstoneCount > limit else { return [] }
         let key: [UInt8] = lastPartitionKey
         let token: String = key.isEmpty ? "unknown" : "\(Token(ofKey: key.span.bytes).value)"
         return [

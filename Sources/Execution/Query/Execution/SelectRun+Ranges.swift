@@ -12,16 +12,16 @@ extension SelectRun {
     }
 
     func countRanges(upTo clustering: UnsafeRawBufferPointer) {
-        guard remainingInPartition > 0 else { return }
+        guard !limits.isPartitionDone else { return }
         while rangesAhead.last?.isReached(at: clustering, isReversed: plan.isReversed) == true {
             rangesAhead.removeLast()
-            tombstoneCount += 1
+            tombstones.add(1)
         }
     }
 
     /// Counts the range tombstones after the last row, unless PER PARTITION LIMIT has ended the partition.
     func countRemainingRanges() {
-        if remainingInPartition > 0 { tombstoneCount += rangesAhead.count }
+        if !limits.isPartitionDone { tombstones.add(rangesAhead.count) }
         rangesAhead = []
     }
 }

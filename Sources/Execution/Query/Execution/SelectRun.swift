@@ -24,28 +24,16 @@ package final class SelectRun: @unchecked Sendable {
     let position: CurrentPosition
     /// If all outputs are plain columns, the slot of each regular column, and -1 for other columns.
     private let plainSlots: [Int]
-    private(set) var pageSize: Int
     package internal(set) var rows = ByteWriter(capacity: 512)
-    package internal(set) var rowCount = 0
-    var remaining: Int
-    let perPartitionLimit: Int
-    var remainingInPartition: Int
+    var limits: PageLimits
+    var last: ResultPosition = ResultPosition()
     /// The partition in which the previous page ended, or nil if it ended at a partition boundary.
     private var resumedKey: [UInt8]?
-    private var isInPartition = false
-    var partitionHasRows = false
-    /// Whether a cursor ended inside the partition, which the next cursor may continue.
-    private var isSuspended = false
-    /// Whether the rest of the partition is skipped.
-    private(set) var hasPassedPartition = false
+    var partition: PartitionState = PartitionState()
     let held = HeldPartition()
     private(set) var group: RowGroup?
-    /// For ORDER BY across partitions: the buffered result rows with their sort keys.
-    var sorted: [(order: [UInt8], bytes: [UInt8])] = []
-    private var sortedByteCount: Int = 0
-    private var groupOrder: [UInt8] = []
-    private(set) var lastKey = ByteWriter.unallocated()
-    private(set) var lastMark = ByteWriter.unallocated()
+    var sortBuffer: SortBuffer = SortBuffer()
+    var batchSchedule: BatchSchedule = BatchSchedule()
     lazy var batch = RowBatch()
     private(set) lazy var batchRowLimit: Int = plan.batchRowLimit
     /// Set if every live row is returned and its columns need no transformation.
@@ -53,33 +41,17 @@ package final class SelectRun: @unchecked Sendable {
         plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
     private(set) lazy var sieve: RowSieve? = RowSieve(plan.restrictions.filters, bindings)
     /// Not lazy, because several shards read it concurrently for their partial runs.
-    let analyzedFilters: [AnalyzedFilter?]
-    let membershipFilters: [MembershipFilter?]
+    let filters: PreparedFilters
     /// The cost of text analysis since the last yield, in steps.
     var analysisStepCount: Int = 0
-    /// The token of the last partition that `sieve` skipped entirely.
-    var sievedToken: Token = .minimum
-    /// The steps until the next batch attempt, and the backoff if that attempt returns no batch.
-    var stepsUntilBatch = 4
-    var batchPause = 1
-    package internal(set) var tombstoneCount = 0
+    let tombstoneLimit: TombstoneLimit
+    var tombstones: TombstoneCounter
     /// The partition's range tombstones that the read has not reached, with the next one last.
     var rangesAhead: [RangeDeletion] = []
     /// The cost of each partition in steps, excluding its rows.
     var partitionStepCount: Int = 0
-    let tombstones: TombstoneLimit
-    /// An aggregate reads its rows in internal pages, and the tombstone limit applies per page. These count the
-    /// tombstones before the current internal page, and the rows in it.
-    private var earlierTombstoneCount = 0
-    private var innerPageRowCount = 0
-    /// The client's page size, if that is less than `largestInnerPageSize`.
-    var innerPageSize: Int
-    static var largestInnerPageSize: Int { internalLimit(5_000, small: 5) }
-    /// Whether this run enforces the tombstone limit. Replicas that serve page requests enforce it themselves.
-    var checksTombstones = true
-    /// The size in bytes at which a page is full.
-    let pageByteCount: Int
 
+    static var largestInnerPageSize: Int { internalLimit(5_000, small: 5) }
     /// The largest result of one page, in bytes.
     static let maximumByteCount = 256 << 20
     /// The number of cursor steps between yields to the event loop: well below 0.1 ms of work for small rows.
@@ -88,24 +60,21 @@ package final class SelectRun: @unchecked Sendable {
     init(
         plan: SelectPlan, bindings: Bindings, ranking: RowRanking? = nil, limit: Int, perPartitionLimit: Int,
         pageSize: Int, resuming: PagingState?,
-        tombstones: TombstoneLimit, pageByteCount: Int = .max, analyzedFilters: [AnalyzedFilter?]? = nil,
-        membershipFilters: [MembershipFilter?]? = nil
+        tombstones: TombstoneLimit, pageByteCount: Int = .max, filters: PreparedFilters? = nil
     ) {
-        self.membershipFilters = membershipFilters ?? MembershipFilter.all(of: plan.restrictions.filters, bindings)
-        self.analyzedFilters = analyzedFilters ?? AnalyzedFilter.all(of: plan.restrictions.filters, bindings)
-        self.tombstones = tombstones
-        self.pageByteCount = pageByteCount
+        self.filters = filters ?? PreparedFilters(plan.restrictions.filters, bindings)
         self.plan = plan
         self.bindings = bindings
         self.ranking = ranking
         self.now = bindings.nowSeconds
         self.position = CurrentPosition(plan.table)
         self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
-        self.pageSize = plan.isAggregate && plan.groupColumnCount == 0 || pageSize <= 0 ? .max : pageSize
-        self.innerPageSize = min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.largestInnerPageSize)
-        self.remaining = resuming?.remaining ?? limit
-        self.perPartitionLimit = perPartitionLimit
-        self.remainingInPartition = resuming?.remainingInPartition ?? perPartitionLimit
+        self.limits = PageLimits(
+            pageSize: plan.isAggregate && plan.groupColumnCount == 0 ? .max : pageSize, pageByteCount: pageByteCount,
+            limit: limit, perPartitionLimit: perPartitionLimit, resuming: resuming)
+        self.tombstoneLimit = tombstones
+        self.tombstones = TombstoneCounter(
+            innerPageSize: min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.largestInnerPageSize))
         self.resumedKey = resuming.flatMap { $0.rowMark.isEmpty ? nil : $0.partitionKey }
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
     }
@@ -114,10 +83,11 @@ package final class SelectRun: @unchecked Sendable {
     func restart(nowMicroseconds: Int64, limit: Int, pageSize: Int) {
         bindings.nowMicroseconds = nowMicroseconds
         now = bindings.nowSeconds
-        self.pageSize = pageSize <= 0 ? .max : pageSize
-        remaining = limit
+        limits.restart(limit: limit, pageSize: pageSize)
         rows.removeAll()
-        (rowCount, tombstoneCount, isInPartition, stepsUntilBatch, batchPause) = (0, 0, false, 1, 1)
+        tombstones.reset()
+        partition.leave()
+        batchSchedule.restart()
     }
 
     /// Releases the memory that large rows needed, in a run that is kept for reuse.
@@ -129,13 +99,13 @@ package final class SelectRun: @unchecked Sendable {
         position.leaveRow()
     }
 
-    var lastPartitionKey: [UInt8] { lastKey.array() }
+    var lastPartitionKey: [UInt8] { last.key.array() }
 
-    /// Counts tombstones that replicas scanned but omitted from their pages.
-    func noteTombstones(_ count: Int) { tombstoneCount += count }
+    package var rowCount: Int { limits.rowCount }
+    package var tombstoneCount: Int { tombstones.count }
 
     /// Whether the LIMIT has been reached.
-    package var isDone: Bool { remaining <= 0 }
+    package var isDone: Bool { limits.remaining <= 0 }
 
     /// Consumes the cursor until it ends or blocks, the page is full, or it is time to yield.
     ///
@@ -145,18 +115,18 @@ package final class SelectRun: @unchecked Sendable {
         analysisStepCount = 0
         while stepCount &+ analysisStepCount < SelectRun.stepsInATurn {
             stepCount &+= 1
-            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil, batchRowLimit > 0 {
+            if batchSchedule.isDue, !partition.isSuspended, resumedKey == nil, batchRowLimit > 0 {
                 if let end = try takeBatch(from: cursor, &stepCount) { return end }
                 continue
             }
-            stepsUntilBatch &-= 1
+            batchSchedule.countStep()
             switch try cursor.step() {
             case .blocked: return .blocked
             case .end:
-                if endsInside { isSuspended = isInPartition } else { try leavePartition() }
+                if endsInside { partition.suspend() } else { try leavePartition() }
                 return .finished
             case .partition:
-                if isSuspended, held.hasKey(cursor.key) {
+                if partition.isSuspended, held.hasKey(cursor.key) {
                     resume(cursor)
                     continue
                 }
@@ -179,75 +149,62 @@ package final class SelectRun: @unchecked Sendable {
     /// The number of rows to ask for in one request.
     var wantedRowCount: Int {
         let isOpen: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
-        let usable: Int = min(pageSize == .max ? .max : pageSize - rowCount, remaining)
-        return isOpen ? SelectRun.largestInnerPageSize : min(max(1, usable), SelectRun.largestInnerPageSize)
+        return isOpen ? SelectRun.largestInnerPageSize : min(max(1, missingRowCount), SelectRun.largestInnerPageSize)
     }
 
     /// Whether a row count (the page size or LIMIT) can end the read early.
-    var endsByCount: Bool { !plan.sortsRows && (pageSize != .max || remaining < Int(Int32.max)) }
+    var endsByCount: Bool { !plan.sortsRows && limits.limitsRowCount }
 
     /// The number of rows still needed.
-    var missingRowCount: Int { min(pageSize == .max ? .max : pageSize - rowCount, remaining) }
-
-    /// The number of tombstones in the current page.
-    var pageTombstoneCount: Int { tombstoneCount - earlierTombstoneCount }
+    var missingRowCount: Int { limits.missingRowCount }
 
     /// Starts the statement's next partition or range. The tombstone limit applies to each partition of an IN.
     func beginCommand() {
-        if plan.restrictions.namesPartitions { earlierTombstoneCount = tombstoneCount }
+        if plan.restrictions.namesPartitions { tombstones.beginPage() }
     }
 
     /// Returns how many tombstones a replica may scan for `wantedRowCount` rows, or nil for no limit.
-    ///
-    /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
     func replicaTombstoneLimit(after passed: Int) -> Int? {
-        let laterPageCount: Int = (wantedRowCount - 1) / innerPageSize
-        return tombstones.left(after: passed).map { $0 + laterPageCount * (tombstones.left(after: 0) ?? 0) }
+        tombstones.replicaLimit(tombstoneLimit, rowCount: wantedRowCount, after: passed)
     }
 
-    var isFull: Bool { rowCount >= pageSize || rows.count >= pageByteCount }
+    var isFull: Bool { limits.isFull(byteCount: rows.count) }
     package var isPageFull: Bool { isFull }
 
     func enterPartition(key: UnsafeRawBufferPointer, staticRow: UnsafeRawBufferPointer) throws {
         // Copy them, because the cursor has already advanced when the partition is left.
         held.hold(key: key, staticRow: staticRow)
         try position.enterPartition(key: held.key, staticRow: held.staticRow, now: now)
-        isInPartition = true
-        isSuspended = false
-        hasPassedPartition = false
         let isResumed: Bool = resumedKey.map { held.hasKey($0) } ?? false
-        partitionHasRows = isResumed
-        if !isResumed { remainingInPartition = perPartitionLimit }
+        partition.enter(hasRows: isResumed)
+        if !isResumed { limits.beginPartition() }
         resumedKey = nil
-        tombstoneCount += position.statics.tombstoneCount
+        tombstones.add(position.statics.tombstoneCount)
     }
 
     /// Continues the partition in which the last cursor ended.
     private func resume(_ cursor: ReadCursor) {
-        isSuspended = false
-        if hasPassedPartition { cursor.skipPartition() } else { noteRanges(of: cursor) }
+        partition.resume()
+        if partition.isSkipped { cursor.skipPartition() } else { noteRanges(of: cursor) }
     }
 
     private func passPartition(_ cursor: ReadCursor) {
-        hasPassedPartition = true
+        partition.skip()
         rangesAhead = []
         cursor.skipPartition()
     }
 
     /// Discards the rows buffered for sorting and their tombstone counts, because they will be read again.
-    func forgetKept() { (sorted, sortedByteCount, tombstoneCount, earlierTombstoneCount) = ([], 0, 0, 0) }
+    func forgetKept() {
+        sortBuffer = SortBuffer()
+        tombstones.reset()
+    }
 
     /// Whether the last cursor ended inside a partition, which the next cursor may continue.
-    var isInsidePartition: Bool { isSuspended }
+    var isInsidePartition: Bool { partition.isSuspended }
 
     /// Whether the rest of the partition in which the last cursor ended can be skipped.
-    var needsNoMoreOfPartition: Bool { isSuspended && (hasPassedPartition || remainingInPartition <= 0) }
-
-    /// Finishes the partition in which the last cursor ended, once it is known to have no more rows.
-    func endPartition() throws {
-        isSuspended = false
-        try leavePartition()
-    }
+    var needsNoMoreOfPartition: Bool { partition.isSuspended && (partition.isSkipped || limits.isPartitionDone) }
 
     /// Processes one row. Returns false if the page is full or the limit is reached.
     func takeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
@@ -256,20 +213,20 @@ package final class SelectRun: @unchecked Sendable {
         try position.enterRow(clustering: clustering, row: row, now: now)
         if !rangesAhead.isEmpty { countRanges(upTo: clustering) }
         let deadCount: Int = position.regulars.tombstoneCount
-        tombstoneCount += deadCount
+        tombstones.add(deadCount)
         if deadCount > 0 || !position.regulars.isLive {
             // A deleted row has no dead cells, but counts as one tombstone.
-            if deadCount == 0, try position.regulars.isTombstone(at: now) { tombstoneCount += 1 }
-            if checksTombstones { try tombstones.check(pageTombstoneCount) }
+            if deadCount == 0, try position.regulars.isTombstone(at: now) { tombstones.add(1) }
+            if tombstones.checksEachRow { try tombstoneLimit.check(tombstones.pageCount) }
         }
         guard position.regulars.isLive else {
             _ = cursor.passDead(at: now)
             return true
         }
-        if group != nil { countInnerPage() }
-        partitionHasRows = true
+        if group != nil { tombstones.countAggregatedRows(1) }
+        partition.noteRow()
         guard try passes() else { return true }
-        if remainingInPartition <= 0 {
+        if limits.isPartitionDone {
             passPartition(cursor)
             return true
         }
@@ -282,7 +239,7 @@ package final class SelectRun: @unchecked Sendable {
             if plan.groupColumnCount > 0, try startsGroup(group) {
                 if group.isOpen { try emitGroup(group) }
                 if isFull || isDone { return false }
-                if remainingInPartition <= 0 {
+                if limits.isPartitionDone {
                     passPartition(cursor)
                     return true
                 }
@@ -297,21 +254,13 @@ package final class SelectRun: @unchecked Sendable {
         return true
     }
 
-    func countInnerPage(_ count: Int = 1) {
-        innerPageRowCount += count
-        guard innerPageRowCount >= innerPageSize else { return }
-        innerPageRowCount %= innerPageSize
-        earlierTombstoneCount = tombstoneCount
-    }
-
     /// Finishes the current partition. A partition without rows still returns its static columns.
     func leavePartition() throws {
-        guard isInPartition else { return }
+        guard partition.isOpen else { return }
         if !rangesAhead.isEmpty { countRemainingRanges() }
-        isInPartition = false
-        isSuspended = false
+        partition.leave()
         if let group, plan.groupColumnCount > 0, group.isOpen, !isFull { try emitGroup(group) }
-        guard !partitionHasRows, position.statics.isLive, !plan.restrictions.restrictsClustering, !isDone, !isFull
+        guard !partition.hasRows, position.statics.isLive, !plan.restrictions.restrictsClustering, !isDone, !isFull
         else {
             return
         }
@@ -329,10 +278,10 @@ package final class SelectRun: @unchecked Sendable {
         var words: AnalyzedFilter.RowWords = []
         for (place, filter) in plan.restrictions.filters.enumerated() {
             let value: [UInt8]? = try position.array(filter.column, bindings.work)
-            if let value, place < analyzedFilters.count, let analyzed = analyzedFilters[place] {
+            if let value, let analyzed = filters.analyzed(at: place) {
                 analysisStepCount &+= value.count >> 7
                 guard try analyzed.admits(value, &words) else { return false }
-            } else if let value, place < membershipFilters.count, let membership = membershipFilters[place] {
+            } else if let value, let membership = filters.membership(at: place) {
                 guard membership.admits(value) else { return false }
             } else {
                 guard try filter.admits(value, bindings) else { return false }
@@ -346,15 +295,7 @@ package final class SelectRun: @unchecked Sendable {
     private func mark() {
         // With DISTINCT, a partition is one row, so the next page starts at the next partition.
         let isInside: Bool = position.hasRow && !plan.isDistinct
-        mark(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
-    }
-
-    /// Records the position of the last result row.
-    func mark(_ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
-        lastKey.removeAll()
-        lastKey.write(key)
-        lastMark.removeAll()
-        lastMark.write(clustering)
+        last.set(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
     }
 
     /// Appends the plain columns of the current row.
@@ -395,23 +336,16 @@ package final class SelectRun: @unchecked Sendable {
     private func keep(from start: Int, order: [UInt8]) throws {
         let bytes = rows.withUnsafeBytes { [UInt8](UnsafeRawBufferPointer(rebasing: $0[start...])) }
         rows.truncate(to: start)
-        sorted.append((order, bytes))
-        sortedByteCount += bytes.count
-        remainingInPartition -= 1
-        if (sorted.count - internalLimit(1_000, small: 1)) / 2 > remaining { sortAndTrim() }
+        sortBuffer.append(order: order, bytes: bytes)
+        limits.countBufferedRow()
+        if sortBuffer.isWorthTrimming(to: limits.remaining) { sortAndTrim() }
         // The margin keeps a result just below the limit from being sorted again for each row.
-        guard plan.callsUserFunctions, sortedByteCount > SelectRun.maximumByteCount / 4 * 5 else { return }
+        guard plan.callsUserFunctions, sortBuffer.byteCount > SelectRun.maximumByteCount / 4 * 5 else { return }
         sortAndTrim()
-        if sortedByteCount > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+        if sortBuffer.byteCount > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
     }
 
-    /// Sorts the buffered rows and drops those beyond the limit. Equal rows keep their read order.
-    func sortAndTrim() {
-        let isReversed: Bool = plan.isReversed
-        sorted.sort { isReversed ? ByteOrder.precedes($1.order, $0.order) : ByteOrder.precedes($0.order, $1.order) }
-        sorted.removeLast(max(0, sorted.count - max(0, remaining)))
-        sortedByteCount = sorted.reduce(0) { $0 + $1.bytes.count }
-    }
+    func sortAndTrim() { sortBuffer.sort(isReversed: plan.isReversed, keeping: limits.remaining) }
 
     /// Returns the byte-comparable ORDER BY columns. Empty, and therefore first, for a partition without rows.
     private func rowOrder() throws -> [UInt8] {
@@ -419,9 +353,7 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     private func countRow() throws {
-        rowCount += 1
-        remaining -= 1
-        remainingInPartition -= 1
+        limits.countRow()
         guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
     }
 
@@ -449,7 +381,7 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     private func add(to group: RowGroup) throws {
-        if plan.sortsRows, !group.isOpen { groupOrder = try rowOrder() }
+        if plan.sortsRows, !group.isOpen { group.order = try rowOrder() }
         try group.add(position, bindings)
         mark()
     }
@@ -457,7 +389,7 @@ package final class SelectRun: @unchecked Sendable {
     private func emitGroup(_ group: RowGroup) throws {
         let start: Int = rows.count
         for value in try group.finish(bindings) { SelectRun.write(value, to: &rows) }
-        if plan.sortsRows { return try keep(from: start, order: groupOrder) }
+        if plan.sortsRows { return try keep(from: start, order: group.order) }
         try countRow()
     }
 
@@ -466,16 +398,14 @@ package final class SelectRun: @unchecked Sendable {
         if let group, plan.groupColumnCount == 0 { try emitGroup(group) }
         guard plan.sortsRows else { return }
         sortAndTrim()
-        for row in sorted {
-            rows.write(row.bytes)
-            rowCount += 1
-        }
+        for row in sortBuffer.rows { rows.write(row.bytes) }
+        limits.countSortedRows(sortBuffer.rows.count)
     }
 
     /// Where the next page starts, when this one is full.
     package var pagingState: PagingState {
         PagingState(
-            partitionKey: lastKey.array(), rowMark: lastMark.array(), remaining: remaining,
-            remainingInPartition: max(0, remainingInPartition))
+            partitionKey: last.key.array(), rowMark: last.clustering.array(), remaining: limits.remaining,
+            remainingInPartition: max(0, limits.remainingInPartition))
     }
 }

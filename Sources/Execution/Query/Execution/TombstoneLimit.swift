@@ -34,3 +34,50 @@ package struct TombstoneLimit: Sendable {
             failures: [ReplicaFailure(address: address, reason: .readTooManyTombstones)], isDataPresent: false)
     }
 }
+
+/// Counts the tombstones that a SELECT scans, in all and in the page to which the `TombstoneLimit` applies.
+///
+/// An aggregate reads its rows in internal pages, each of which has the full limit.
+///
+/// Hot: runs once per row read.
+struct TombstoneCounter {
+    /// The number of rows in an internal page.
+    let innerPageSize: Int
+    private(set) var count: Int = 0
+    /// Whether the run checks the limit as it reads rows.
+    private(set) var checksEachRow: Bool = true
+    private var countBeforePage: Int = 0
+    private var innerPageRowCount: Int = 0
+
+    init(innerPageSize: Int) {
+        self.innerPageSize = innerPageSize
+    }
+
+    /// The number of tombstones in the current page.
+    var pageCount: Int { count - countBeforePage }
+
+    /// Turns off `checksEachRow`, because replicas that serve page requests enforce the limit themselves.
+    mutating func leaveChecksToReplicas() { checksEachRow = false }
+
+    mutating func add(_ tombstoneCount: Int) { count += tombstoneCount }
+
+    mutating func reset() { (count, countBeforePage) = (0, 0) }
+
+    mutating func beginPage() { countBeforePage = count }
+
+    /// Counts live rows of an aggregate, and begins the next internal page when they fill the current one.
+    mutating func countAggregatedRows(_ rowCount: Int) {
+        innerPageRowCount += rowCount
+        guard innerPageRowCount >= innerPageSize else { return }
+        innerPageRowCount %= innerPageSize
+        beginPage()
+    }
+
+    /// Returns how many more tombstones a replica may scan for `rowCount` rows after `passed`, or nil for no limit.
+    ///
+    /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
+    func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after passed: Int) -> Int? {
+        let laterPageCount: Int = (rowCount - 1) / innerPageSize
+        return limit.left(after: passed).map { $0 + laterPageCount * (limit.left(after: 0) ?? 0) }
+    }
+}

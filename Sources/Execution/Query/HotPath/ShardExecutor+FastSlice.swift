@@ -91,11 +91,13 @@ extension ShardExecutor {
         lendRows(to: run)
         defer { takeRows(from: run) }
         run.restart(nowMicroseconds: nowMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
-        run.noteTombstones(page.leftOut.tombstoneCount)
+        run.tombstones.add(page.leftOut.tombstoneCount)
         let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
         guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.alone) else { return false }
         if let last = page.covered?.clustering {
-            guard run.isDone || run.isPageFull, last.elementsEqual(run.lastMark.unsafeBytes) else { return false }
+            guard run.isDone || run.isPageFull, last.elementsEqual(run.last.clustering.unsafeBytes) else {
+                return false
+            }
         }
         output.writeRows(
             statement.result, version: request.version, pagingState: hasMore ? run.pagingState.encoded : nil,
@@ -143,7 +145,7 @@ extension ShardExecutor {
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
             graceStart: statement.table.definition.options.graceStart(at: run.now),
             rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
-            tombstoneLimit: run.tombstones.left(after: 0))
+            tombstoneLimit: run.tombstoneLimit.left(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
@@ -154,7 +156,7 @@ extension ShardExecutor {
         let page: ReadPage = writer.page()
         // The digest must cover the returned rows. It does not if they are large, or if some rows are hidden.
         if let covered = page.covered {
-            guard hasStopped, covered.clustering?.elementsEqual(run.lastMark.unsafeBytes) == true else {
+            guard hasStopped, covered.clustering?.elementsEqual(run.last.clustering.unsafeBytes) == true else {
                 return .notFast
             }
         }

@@ -49,13 +49,13 @@ extension SelectRun {
     /// Returns how many buffered rows are within this distance of the query vector.
     func keptRowCount(within distance: Float) -> Int {
         let bound: [UInt8] = NearVector.order(distance)
-        return sorted.count { !bound.lexicographicallyPrecedes($0.order.prefix(RowRanking.measureByteCount)) }
+        return sortBuffer.rows.count { !bound.lexicographicallyPrecedes($0.order.prefix(RowRanking.measureByteCount)) }
     }
 
     /// Returns how many buffered rows rank no lower than an index entry.
     func keptRowCount(upTo entry: RankedPlace) -> Int {
         let bound: [UInt8] = NearVector.order(-entry.score) + entry.place
-        return sorted.count { !ByteOrder.precedes(bound, $0.order) }
+        return sortBuffer.rows.count { !ByteOrder.precedes(bound, $0.order) }
     }
 
     /// Orders the buffered rows of both runs by the sum of 1 / (60 + rank), and keeps the first `limit`.
@@ -63,13 +63,17 @@ extension SelectRun {
         var fused: [[UInt8]: (score: Double, bytes: [UInt8])] = [:]
         for run in [self, other] {
             run.sortAndTrim()
-            for (rank, row) in run.sorted.enumerated() {
+            for (rank, row) in run.sortBuffer.rows.enumerated() {
                 let place: [UInt8] = Array(row.order.dropFirst(RowRanking.measureByteCount))
                 fused[place, default: (0, row.bytes)].score += 1 / (SelectRun.fusionConstant + Double(rank + 1))
             }
         }
-        sorted = fused.map { (SelectorEvaluation.bigint(Int64(bitPattern: ~$1.score.bitPattern)) + $0, $1.bytes) }
-        remaining = limit
-        tombstoneCount += other.tombstoneCount
+        sortBuffer = SortBuffer()
+        for (place, row) in fused {
+            let order: [UInt8] = SelectorEvaluation.bigint(Int64(bitPattern: ~row.score.bitPattern)) + place
+            sortBuffer.append(order: order, bytes: row.bytes)
+        }
+        limits.replaceLimit(limit)
+        tombstones.add(other.tombstoneCount)
     }
 }

@@ -40,7 +40,7 @@ struct TransactionSelect: Sendable {
     /// Reads as many pages as the limit needs.
     func read(_ command: ReadCommand) throws -> PartitionRead {
         let first: SelectRun = try makeRead().run
-        let sizing: PageSizing = PageSizing(plan, perPartitionLimit: first.perPartitionLimit, isRange: false)
+        let sizing: PageSizing = PageSizing(plan, perPartitionLimit: first.limits.perPartitionLimit, isRange: false)
         let page: PageRequest = plan.table.pageRequest(
             command, nowSeconds: bindings.nowSeconds, rowLimit: min(first.wantedRowCount, sizing.rowLimit))
         let mayEndEarly: Bool = plan.isDistinct || plan.limit != nil || plan.perPartitionLimit != nil
@@ -58,7 +58,7 @@ struct TransactionSelect: Sendable {
         for pages in partitions where !read.run.isDone {
             read.run.beginCommand()
             try drive(read.run, over: pages, until: deadline)
-            if read.run.isInsidePartition { try read.run.endPartition() }
+            if read.run.isInsidePartition { try read.run.leavePartition() }
         }
         try read.run.finish()
         return read
