@@ -56,8 +56,8 @@ package final class NodeViews: @unchecked Sendable {
 
     package func take(_ options: ViewOptions) async {
         await loop.value { [self] in
-            builder.throttle.setRate(bytesPerSecond: options.buildBytesPerSecond)
-            checker.throttle.setRate(bytesPerSecond: options.checkBytesPerSecond)
+            builder.throttle.restart(bytesPerSecond: options.buildBytesPerSecond)
+            checker.throttle.restart(bytesPerSecond: options.checkBytesPerSecond)
             checker.period = options.checkPeriod
         }
     }

@@ -30,8 +30,8 @@ package final class StreamSource: @unchecked Sendable {
     private var opening: Set<UUID> = []
     /// The paths of the SSTables that are being checked.
     private var verifying: Set<String> = []
-    private var near: StreamThrottle
-    private var far: StreamThrottle
+    private let near: ByteThrottle
+    private let far: ByteThrottle
     private var isStopped = false
     private var isSweeping = false
     /// How often each table has been truncated since startup.
@@ -65,8 +65,9 @@ package final class StreamSource: @unchecked Sendable {
         self.appliedEpoch = appliedEpoch
         self.isRemote = isRemote
         self.truncate = truncate
-        self.near = StreamThrottle(bytesPerSecond: settings.bytesPerSecond)
-        self.far = StreamThrottle(bytesPerSecond: settings.interDatacenterBytesPerSecond)
+        self.near = ByteThrottle(bytesPerSecond: settings.bytesPerSecond, pacing: .bursty, time: host.time)
+        self.far = ByteThrottle(
+            bytesPerSecond: settings.interDatacenterBytesPerSecond, pacing: .bursty, time: host.time)
     }
 
     /// Registers the handlers of the streaming verbs. Called once, before messages arrive.
@@ -90,8 +91,8 @@ package final class StreamSource: @unchecked Sendable {
     /// Changes the throttle; 0 for no limit (`nodetool setstreamthroughput`, `setinterdcstreamthroughput`).
     package func setThroughput(bytesPerSecond: Int, interDatacenter: Int) async {
         await host.loops[0].value { [self] in
-            near.bytesPerSecond = max(0, bytesPerSecond)
-            far.bytesPerSecond = max(0, interDatacenter)
+            near.bytesPerSecond = bytesPerSecond
+            far.bytesPerSecond = interDatacenter
         }
     }
 
@@ -255,8 +256,7 @@ package final class StreamSource: @unchecked Sendable {
     }
 
     private func pay(_ byteCount: Int, isFar: Bool) async throws {
-        let now: UInt64 = host.time.monotonicNanoseconds
-        guard let wait = isFar ? far.pay(byteCount, now: now) : near.pay(byteCount, now: now) else {
+        guard let wait = (isFar ? far : near).reserve(byteCount) else {
             throw Refusal(code: StreamRefusal.busy, reason: "the stream throughput limit is reached")
         }
         if wait > .zero { try await host.time.sleep(for: wait) }

@@ -50,10 +50,8 @@ package final class HintDelivery: @unchecked Sendable {
     private var successor: NodeID?
     /// Maps each node that has left the ring to this node, which now receives its hints.
     private var heirs: [NodeID: NodeID] = [:]
-    private var throttleBytesPerSecond: Int
+    private let throttle: ByteThrottle
     private var otherNodeCount = 1
-    /// The time at which the throttle allows the next batch.
-    private var paidUntilNanoseconds: UInt64 = 0
     private var counters = Counters()
 
     /// - Parameters:
@@ -79,7 +77,8 @@ package final class HintDelivery: @unchecked Sendable {
         self.tableExists = tableExists
         self.truncatedAt = truncatedAt
         self.ticket = ticket
-        self.throttleBytesPerSecond = store.options.throttleBytesPerSecond
+        self.throttle = ByteThrottle(
+            bytesPerSecond: store.options.throttleBytesPerSecond, pacing: .sendFirst, time: host.time)
     }
 
     /// Starts delivering to replicas that are up now or come up later. Call once.
@@ -140,7 +139,7 @@ package final class HintDelivery: @unchecked Sendable {
 
     /// Implements `nodetool sethintedhandoffthrottlekb`; 0 means no limit.
     package func setThrottle(bytesPerSecond: Int) async {
-        await loop.value { [self] in throttleBytesPerSecond = max(0, bytesPerSecond) }
+        await loop.value { [self] in throttle.bytesPerSecond = bytesPerSecond }
     }
 
     /// Sets how many nodes may be delivering to the same replica. The throttle is divided among them.
@@ -373,14 +372,8 @@ package final class HintDelivery: @unchecked Sendable {
 
     /// Waits until the throttle allows `byteCount` bytes. Returns false if the session was canceled meanwhile.
     private func pace(_ byteCount: Int) async -> Bool {
-        guard throttleBytesPerSecond > 0, byteCount > 0 else { return true }
-        let now: UInt64 = time.monotonicNanoseconds
-        let rate: Double = max(1, Double(throttleBytesPerSecond) / Double(otherNodeCount))
-        let start: UInt64 = max(paidUntilNanoseconds, now)
-        paidUntilNanoseconds = start &+ UInt64(min(Double(byteCount) / rate * 1e9, 3.6e12))
-        guard start > now else { return true }
         do throws(CancellationError) {
-            try await time.sleep(for: .nanoseconds(Int64(clamping: start - now)))
+            try await throttle.acquire(byteCount, sharedBy: otherNodeCount)
             return true
         } catch {
             return false

@@ -10,7 +10,7 @@ import Storage
 ///
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 final class ViewBuilder: @unchecked Sendable {
-    let throttle: ScanThrottle
+    let throttle: ByteThrottle
     private let registry: ViewRegistry
     private let records: BuildRecords
     private var works: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
@@ -20,7 +20,7 @@ final class ViewBuilder: @unchecked Sendable {
 
     init(_ registry: ViewRegistry, _ records: BuildRecords) {
         (self.registry, self.records) = (registry, records)
-        throttle = ScanThrottle(registry.host.time)
+        throttle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: registry.host.time)
     }
 
     /// Starts the builds that are not running yet.
@@ -79,7 +79,7 @@ final class ViewBuilder: @unchecked Sendable {
             throttle.charge(page.cost)
             // A small table does not queue behind the builds of large ones.
             if page.cost > 0, page.covered != nil || entry.build.rowCount > ViewBuilder.smallRowCount {
-                try await throttle.wait()
+                try await throttle.settle()
             }
             guard registry.topology.epoch == scope.epoch else { return }
             entry.buildFailure = nil

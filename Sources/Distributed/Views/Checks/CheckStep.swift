@@ -17,7 +17,7 @@ struct CheckStep: Sendable {
 
     private let request: ScanRequest
     private let registry: ViewRegistry
-    private let throttle: ScanThrottle
+    private let throttle: ByteThrottle
     private let scope: ViewScope
     private let content: VisibleContent
     private let oversizedKeys: OversizedKeyWarning
@@ -30,7 +30,7 @@ struct CheckStep: Sendable {
     private static let probeCost: Int = 1 << 10
     private static let fixCost: Int = 4 << 10
 
-    init(_ request: ScanRequest, _ registry: ViewRegistry, _ throttle: ScanThrottle) throws {
+    init(_ request: ScanRequest, _ registry: ViewRegistry, _ throttle: ByteThrottle) throws {
         (self.request, self.registry, self.throttle) = (request, registry, throttle)
         scope = try registry.scope(of: request.view, without: request.excluded)
         content = VisibleContent(scope.projection, now: request.nowSeconds)
@@ -56,7 +56,7 @@ struct CheckStep: Sendable {
         let deadline: Duration = registry.now + CheckStep.duration
         var answer: ScanAnswer = ScanAnswer(position: request.position)
         while let step = answer.position?.step(in: ranges, node.replica.slices) {
-            guard try await throttle.wait(until: deadline) else { return answer }
+            guard try await throttle.settle(until: deadline) else { return answer }
             try requireSameRing()
             let (page, sums, suspects): (LocalPage, LeafSums, [Suspect]) = try await node.replica.run(on: step.shard) {
                 try await read(step.command, on: $0, comparing: leaves)

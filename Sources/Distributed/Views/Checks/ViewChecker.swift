@@ -11,7 +11,7 @@ import Primitives
 /// leader keeps no queue. Two checks of a view may overlap; that only wastes work. Confined to loop 0; `Sendable` is
 /// unchecked for that reason.
 final class ViewChecker: @unchecked Sendable {
-    let throttle: ScanThrottle
+    let throttle: ByteThrottle
     var period: Duration?
     private let registry: ViewRegistry
     private let requests: CheckRequests
@@ -30,7 +30,7 @@ final class ViewChecker: @unchecked Sendable {
 
     init(_ registry: ViewRegistry, _ requests: CheckRequests) {
         (self.registry, self.requests) = (registry, requests)
-        throttle = ScanThrottle(registry.host.time)
+        throttle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: registry.host.time)
     }
 
     func register() {

@@ -10,7 +10,7 @@ package struct CompactionJob {
     package var disk: any Disk
     package var time: any TimeSource
     /// Nil if unthrottled.
-    package var throttle: CompactionThrottle?
+    package var throttle: ByteThrottle?
     /// The last token of each output piece, ascending. Each piece becomes an SSTable. Tokens after the last boundary
     /// belong to the last piece.
     package var pieceEnds: [Token] = [.maximum]
@@ -19,7 +19,7 @@ package struct CompactionJob {
 
     package init(
         purge: CompactionPurge, directory: String, disk: any Disk, time: any TimeSource,
-        throttle: CompactionThrottle? = nil, makeOptions: @escaping () -> SSTableWriter.Options
+        throttle: ByteThrottle? = nil, makeOptions: @escaping () -> SSTableWriter.Options
     ) {
         self.purge = purge
         self.directory = directory
@@ -202,11 +202,11 @@ private struct CompactionTurn {
     private static let nanoseconds: UInt64 = 30_000
 
     private let time: any TimeSource
-    private let throttle: CompactionThrottle?
+    private let throttle: ByteThrottle?
     private var startNanoseconds: UInt64
     private var paidByteCount = 0
 
-    init(time: any TimeSource, throttle: CompactionThrottle?) {
+    init(time: any TimeSource, throttle: ByteThrottle?) {
         self.time = time
         self.throttle = throttle
         self.startNanoseconds = time.monotonicNanoseconds

@@ -50,9 +50,9 @@ public final class ShardStore: @unchecked Sendable {
     private(set) var tableIDs: [UUID] = []
 
     /// Limits the combined compaction output rate of all shards.
-    let throttle: CompactionThrottle
+    let throttle: ByteThrottle
     /// Limits the combined hashing rate of all shards.
-    package let hashThrottle: CompactionThrottle
+    package let hashThrottle: ByteThrottle
     /// Set by the anchor itself.
     weak var anchor: ShardAnchor?
     private(set) var isClosed = false
@@ -69,12 +69,12 @@ public final class ShardStore: @unchecked Sendable {
 
     /// The rate limiters shared by all shards.
     struct Throttles {
-        let compaction: CompactionThrottle
-        let hashes: CompactionThrottle
+        let compaction: ByteThrottle
+        let hashes: ByteThrottle
 
         init(_ options: StorageOptions, _ time: any TimeSource) {
-            compaction = CompactionThrottle(bytesPerSecond: options.compactionByteCountPerSecond, time: time)
-            hashes = CompactionThrottle(bytesPerSecond: options.hashByteCountPerSecond, time: time)
+            compaction = ByteThrottle(bytesPerSecond: options.compactionByteCountPerSecond, pacing: .steady, time: time)
+            hashes = ByteThrottle(bytesPerSecond: options.hashByteCountPerSecond, pacing: .steady, time: time)
         }
     }
 

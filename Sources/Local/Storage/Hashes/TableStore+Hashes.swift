@@ -141,7 +141,7 @@ private final class HashScan {
         self.command = ReadCommand(partitions: PartitionRange(tokens))
     }
 
-    func run(_ cursor: ReadCursor, time: any TimeSource, throttle: CompactionThrottle) async throws(StorageError) {
+    func run(_ cursor: ReadCursor, time: any TimeSource, throttle: ByteThrottle) async throws(StorageError) {
         var untilTurn: Int = HashScan.rowsPerTurn
         var startNanoseconds: UInt64 = time.monotonicNanoseconds
         var paidByteCount = 0

@@ -14,7 +14,7 @@ struct IndexFileWriter {
     let index: TableIndex
     let generation: UInt64
     /// Limits the rate at which the SSTable is read. Nil if another operation is waiting for the index.
-    var throttle: CompactionThrottle?
+    var throttle: ByteThrottle?
 
     var name: String { index.fileName(generation) }
 

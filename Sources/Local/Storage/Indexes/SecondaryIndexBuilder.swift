@@ -27,7 +27,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
     ///   - throttle: limits the read rate. Nil if another operation is waiting for the index.
     func index(
         _ files: [LiveSSTable], of table: TableStore, from memtable: Memtable? = nil,
-        mergedFrom inputs: [LiveSSTable] = [], throttle: CompactionThrottle? = nil
+        mergedFrom inputs: [LiveSSTable] = [], throttle: ByteThrottle? = nil
     ) async {
         for index in table.indexes {
             for file in files where index.files[file.generation] == nil && index.beginMaking(file.generation) {

@@ -12,7 +12,8 @@ struct NodeTask: Sendable {
     let job: BackupJob
     let input: JSONValue
     let repository: BackupRepository
-    let meter: TransferMeter
+    let throttle: ByteThrottle
+    let progress: TransferProgress
     /// Set for a backup.
     let hold: BackupHold?
 
@@ -47,7 +48,7 @@ struct TaskStatus {
 final class NodeTasks: @unchecked Sendable {
     private struct Entry {
         let request: TaskRequest
-        let meter: TransferMeter
+        let progress: TransferProgress
         let work: any BackgroundWork
         let hold: BackupHold?
         var status: TaskStatus
@@ -76,7 +77,7 @@ final class NodeTasks: @unchecked Sendable {
         let previous: Entry? = entries.last { $0.request.job == job.id }
         if var known = previous, known.request.term == request.term, known.request.serial >= request.serial {
             guard known.request.serial == request.serial else { throw Refusal(code: 1, reason: "the task is outdated") }
-            known.status.progress = known.meter.progress
+            known.status.progress = known.progress.current
             return known.status
         }
         let hasLostHold: Bool =
@@ -89,7 +90,9 @@ final class NodeTasks: @unchecked Sendable {
 
     private func start(_ request: TaskRequest, of job: BackupJob, after previous: Entry?) throws -> TaskStatus {
         let host: Host = context.host
-        let meter: TransferMeter = TransferMeter(bytesPerSecond: job.request.bytesPerSecond, time: host.time)
+        let throttle: ByteThrottle = ByteThrottle(
+            bytesPerSecond: job.request.bytesPerSecond, pacing: .bursty, time: host.time)
+        let progress: TransferProgress = TransferProgress(of: throttle)
         let hold: BackupHold? = job.request.kind == .backup ? try BackupHold(job.request.scope, context) : nil
         let initial: TaskStatus = TaskStatus(hasEnded: request.input == BackupHold.input)
         previous?.cancel()
@@ -102,12 +105,13 @@ final class NodeTasks: @unchecked Sendable {
                 let repository: BackupRepository = try await context.destinations.open(job.request.destination)
                 status.result = try await job.request.kind.perform(
                     NodeTask(
-                        context: context, job: job, input: request.input, repository: repository, meter: meter,
+                        context: context, job: job, input: request.input, repository: repository, throttle: throttle,
+                        progress: progress,
                         hold: hold))
             } catch { status.failure = BackupError(error) }
-            if let index = entries.firstIndex(where: { $0.meter === meter }) { entries[index].status = status }
+            if let index = entries.firstIndex(where: { $0.progress === progress }) { entries[index].status = status }
         }
-        entries.append(Entry(request: request, meter: meter, work: work, hold: hold, status: initial))
+        entries.append(Entry(request: request, progress: progress, work: work, hold: hold, status: initial))
         return initial
     }
 

@@ -121,9 +121,9 @@ struct BackupRepository: Sendable {
     /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt. The object
     ///   is then marked as corrupt.
     func download(
-        _ object: BackupObject, meter: TransferMeter? = nil, _ take: ([UInt8], Int) async throws -> Void
+        _ object: BackupObject, throttle: ByteThrottle? = nil, _ take: ([UInt8], Int) async throws -> Void
     ) async throws {
-        do { try await retrying { try await transfer(object, meter, take) } } catch {
+        do { try await retrying { try await transfer(object, throttle, take) } } catch {
             guard BackupError(error).kind == .corrupt, let warning = await markCorrupt([object.key]) else {
                 throw error
             }
@@ -132,12 +132,12 @@ struct BackupRepository: Sendable {
     }
 
     private func transfer(
-        _ object: BackupObject, _ meter: TransferMeter?, _ take: ([UInt8], Int) async throws -> Void
+        _ object: BackupObject, _ throttle: ByteThrottle?, _ take: ([UInt8], Int) async throws -> Void
     ) async throws {
         var checksum: UInt32 = 0
         for offset in stride(from: 0, to: object.byteCount, by: BackupRepository.readByteCount) {
             let count: Int = min(BackupRepository.readByteCount, object.byteCount - offset)
-            try await meter?.pay(count)
+            try await throttle?.acquire(count)
             let bytes: [UInt8] = try await get(object.key, count, at: offset)
             checksum = await BackupRepository.checksum(bytes, seed: checksum)
             try await take(bytes, offset)

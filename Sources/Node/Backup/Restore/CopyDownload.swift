@@ -69,7 +69,7 @@ struct CopyDownload: Sendable {
     private func download(_ object: BackupObject, to path: String) async throws {
         let file: any DiskFile = try await disk.open(path, .create)
         do {
-            try await task.repository.download(object, meter: task.meter) { try await file.write($0, at: $1) }
+            try await task.repository.download(object, throttle: task.throttle) { try await file.write($0, at: $1) }
         } catch {
             await file.close()
             throw error

@@ -47,7 +47,9 @@ struct NodeRestore {
         for (table, id, tokens) in tables {
             for (part, copy) in source.copies(of: id) {
                 let wanted: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
-                for file in copy.files where wanted.intersects(file.tokens) { task.meter.expect(file.object.byteCount) }
+                for file in copy.files where wanted.intersects(file.tokens) {
+                    task.progress.expect(file.object.byteCount)
+                }
             }
         }
         for (table, id, tokens) in tables {
@@ -102,7 +104,7 @@ struct NodeRestore {
         if wanted.isEmpty { return }
         let warnings: [String] = try await archive.replay(task.repository, tables: wanted) { mutations in
             let byteCount: Int = mutations.reduce(0) { $0 + $1.count }
-            try await task.meter.pay(byteCount)
+            try await task.throttle.acquire(byteCount)
             ledger.downloadedByteCount &+= byteCount
             try await context.staging.whileStaged(task.job.id) { try await apply(mutations, to: targets) }
         }

@@ -63,8 +63,11 @@ struct ArchiveVerifier {
             guard seen.insert(history.version(at: time)?.catalog).inserted else { continue }
             _ = try await ArchivePlan.catalog(at: time, history, repository)
         }
-        let meter: TransferMeter = TransferMeter(bytesPerSecond: run.request.bytesPerSecond, time: repository.host.time)
+        let throttle: ByteThrottle = ByteThrottle(
+            bytesPerSecond: run.request.bytesPerSecond, pacing: .bursty, time: repository.host.time)
         let tables: [UUID: TokenRanges] = plan.catalog.tables.reduce(into: [:]) { $0[$1.id] = .all }
-        return try await plan.replay(repository, tables: tables) { try await meter.pay($0.reduce(0) { $0 + $1.count }) }
+        return try await plan.replay(repository, tables: tables) {
+            try await throttle.acquire($0.reduce(0) { $0 + $1.count })
+        }
     }
 }

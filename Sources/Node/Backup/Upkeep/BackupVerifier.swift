@@ -60,10 +60,10 @@ struct BackupVerifier {
             _ = try await task.repository.get(task.input["manifest"].plainText, 1)
         } catch ObjectStoreError.notFound { throw task.unsharedDestination }
         let objects: [BackupObject] = try task.input["objects"].elements.map { try BackupObject(json: $0) }
-        for object in objects { task.meter.expect(object.byteCount) }
+        for object in objects { task.progress.expect(object.byteCount) }
         let findings: [[JSONValue.Member]] = try await task.context.map(objects, width: 2) { object in
             do {
-                try await task.repository.download(object, meter: task.meter) { _, _ in }
+                try await task.repository.download(object, throttle: task.throttle) { _, _ in }
                 return []
             } catch {
                 guard BackupError(error).kind == .corrupt else { throw error }

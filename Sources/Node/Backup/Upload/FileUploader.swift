@@ -52,7 +52,7 @@ struct FileUploader: Sendable {
     }
 
     func expect(_ file: BackupCapture.File) {
-        if shared[file.captured.fingerprint] == nil { task.meter.expect(file.captured.byteCount) }
+        if shared[file.captured.fingerprint] == nil { task.progress.expect(file.captured.byteCount) }
     }
 
     /// Returns nil if the local SSTable is corrupt.
@@ -101,7 +101,7 @@ struct FileUploader: Sendable {
         while let bytes = try await reader.next(min(FileUploader.readByteCount, partByteCount - part.count)) {
             checksum = Checksum.crc32c(bytes.span.bytes, seed: checksum)
             part += bytes
-            try await task.meter.pay(bytes.count)
+            try await task.throttle.acquire(bytes.count)
             guard part.count == partByteCount else { continue }
             try await upload?.append(part)
             part.removeAll(keepingCapacity: true)

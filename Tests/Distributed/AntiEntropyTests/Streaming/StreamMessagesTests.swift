@@ -79,19 +79,4 @@ import Testing
             #expect(TokenRanges([wrapping]).contains(Token(token)) == wrapping.contains(Token(token)))
         }
     }
-
-    @Test func theThrottleCountsWhatWasPaid() {
-        var throttle = StreamThrottle(bytesPerSecond: 1_000)
-        let second: UInt64 = 1_000_000_000
-        #expect(throttle.limit(1 << 20) == 4 << 10)
-        #expect(throttle.pay(100, now: 10 * second) == .zero)
-        #expect(throttle.pay(1_000, now: 10 * second) == .seconds(1))
-        #expect(throttle.pay(4_000, now: 10 * second) == .seconds(5))
-        #expect(throttle.pay(1, now: 10 * second) == nil)
-        #expect(throttle.pay(0, now: 10 * second) == .zero)
-        #expect(throttle.pay(1_000, now: 20 * second) == .milliseconds(900))
-        var open = StreamThrottle(bytesPerSecond: 0)
-        #expect(open.limit(1 << 20) == 1 << 20)
-        #expect(open.pay(1 << 30, now: 0) == .zero)
-    }
 }

@@ -88,7 +88,7 @@ import Testing
             let tables: [SSTable] = try await CompactionRunTests.open(models, host)
             let run = CompactionRun(inputs: tables)
             var job: CompactionJob = CompactionRunTests.job(.nothing(nowSeconds: 0), generation: 50, host)
-            job.throttle = CompactionThrottle(bytesPerSecond: 1_000_000, time: host.time)
+            job.throttle = ByteThrottle(bytesPerSecond: 1_000_000, pacing: .steady, time: host.time)
             let result: CompactionResult = try await run.run(job)
             guard let output = result.output else {
                 #expect(expected.partitions.isEmpty)
@@ -224,7 +224,7 @@ import Testing
         let world = SimulatedWorld(seed: 1)
         let host: Host = world.makeHost(name: "a").host
         try world.run(on: host.loops[0]) {
-            let throttle = CompactionThrottle(bytesPerSecond: 1_000_000, time: host.time)
+            let throttle = ByteThrottle(bytesPerSecond: 1_000_000, pacing: .steady, time: host.time)
             let start: UInt64 = host.time.monotonicNanoseconds
             for _ in 0..<100 { try await throttle.spend(20_000) }
             let elapsed: UInt64 = host.time.monotonicNanoseconds - start
