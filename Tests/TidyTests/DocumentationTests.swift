@@ -106,7 +106,7 @@ import Testing
     /// `Settings.all`, read from the source text.
     static func settings() throws -> [Entry] {
         let files = SourceTree.swift.filter { $0.path.hasPrefix(settingsPath) }
-        let declaration = #/Setting\(\s*name:\s*"([^"]+)",\s*kind:.*?standard:\s*"([^"]*)"/#.dotMatchesNewlines()
+        let declaration = #/= \.\w+\(\s*"([^"]+)",.*?default:\s*"([^"]*)"/#.dotMatchesNewlines()
         return files.flatMap { $0.text.matches(of: declaration) }.map { match in
             Entry(name: String(match.output.1), standard: String(match.output.2))
         }
@@ -151,6 +151,16 @@ import Testing
         for (entry, hasComment) in try Self.documented() {
             #expect(settings.contains(entry), "\(entry.name): \(entry.standard) is no setting")
             #expect(hasComment, "\(entry.name) has no comment above it")
+        }
+    }
+
+    /// A key that no list of `Settings` contains could be read but never set.
+    @Test func everyKeyIsListedInDeclarationOrder() {
+        for file in SourceTree.swift where file.path.hasPrefix(Self.settingsPath) {
+            let declared: [Substring] = file.text.matches(of: #/static let (\w+): SettingKey</#).map { $0.output.1 }
+            let lists: [Substring] = file.text.matches(of: #/: \[Setting\] = \[([^\]]*)\]/#).map { $0.output.1 }
+            let listed: [Substring] = lists.flatMap { $0.split(whereSeparator: { !$0.isLetter && !$0.isNumber }) }
+            #expect(listed == declared, "\(file.path)")
         }
     }
 

@@ -91,7 +91,7 @@ public final class EmbeddedNode: Sendable {
             var configuration: NodeConfiguration = try options.configuration()
             let levels: LogLevels = try configuration.logLevels()
             let site: NodeSite = try NodeSite(
-                directory: directory, shardCount: configuration.integer("shards"),
+                directory: directory, shardCount: configuration[.shards],
                 privateAddresses: options.privateAddresses, passwords: passwords, sockets: sockets)
             made = site
             try configuration.set("data_file_directories", site.directory)

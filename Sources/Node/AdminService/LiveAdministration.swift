@@ -96,8 +96,8 @@ final class LiveAdministration: NodeAdministration {
             if $0.isChangeLog { return "-- These SSTables belong to a change log, and cannot be imported." }
             return ViewStatementText.snapshot(of: $0, in: log?.current?.schema)
         }
-        parts.engine.setSnapshotPace(linksPerSecond: settings.now.integer("snapshot_links_per_second"))
-        try await parts.engine.setBackups(settings.now.boolean("incremental_backups"))
+        parts.engine.setSnapshotPace(linksPerSecond: settings.now[.snapshotLinksPerSecond])
+        try await parts.engine.setBackups(settings.now[.incrementalBackups])
         try await CompactionHistory.record(of: parts)
         lifecycle.started(parts)
     }

@@ -8,7 +8,7 @@ enum AutomaticAddress {
 
     /// Replaces `auto` in the configuration with this machine's address.
     static func settle(_ configuration: inout NodeConfiguration, on host: Host) async throws {
-        let names: [String] = NodeConfiguration.addressNames.filter { configuration.text($0) == word }
+        let names: [String] = NodeConfiguration.addressKeys.filter { configuration[$0] == word }.map(\.name)
         guard let first = names.first else { return }
         let address: String
         do throws(OwnAddress.Fault) {

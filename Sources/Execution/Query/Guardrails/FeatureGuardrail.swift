@@ -16,13 +16,6 @@ package enum FeatureGuardrail: String, CaseIterable, Sendable {
     case intersectFiltering = "intersect_filtering_query"
     case unrestrictedIndexQuery = "non_partition_restricted_index_query_enabled"
 
-    package var enabledSetting: String { rawValue.hasSuffix("_enabled") ? rawValue : rawValue + "_enabled" }
-
-    /// Nil for a guardrail that never warns.
-    package var warnedSetting: String? {
-        self == .timeWindowsWithoutTTL || self == .intersectFiltering ? rawValue + "_warned" : nil
-    }
-
     /// - Parameter use: describes this use of the feature, or nil for the feature's name.
     func violation(_ use: String? = nil, isFailure: Bool) -> GuardrailViolation {
         let text: String = "\(use ?? feature) is not \(isFailure ? "allowed" : "recommended")"

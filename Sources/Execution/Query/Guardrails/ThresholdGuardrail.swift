@@ -27,10 +27,6 @@ package enum ThresholdGuardrail: String, CaseIterable, Sendable {
     case partitionTombstones = "partition_tombstones"
     case diskUsage = "local_data_disk_usage"
 
-    private var settingPrefix: String { self == .diskUsage ? "data_disk_usage_percentage" : rawValue }
-    package var warnSetting: String { settingPrefix + "_warn_threshold" }
-    package var failSetting: String { settingPrefix + "_fail_threshold" }
-
     /// Whether a value violates a threshold. The value of a timestamp guardrail is a distance from the present.
     package func isViolated(by value: Int, threshold: Int) -> Bool {
         self == .minimumReplicationFactor ? value < threshold : value > threshold

@@ -13,8 +13,6 @@ package enum ValuesGuardrail: String, CaseIterable, Sendable {
 
     package var treatments: [Treatment] { self == .tableProperties ? Treatment.allCases : [.disallowed, .warned] }
 
-    package func setting(_ treatment: Treatment) -> String { "\(rawValue)_\(treatment.rawValue)" }
-
     /// The values that a list may contain, in the order used in messages.
     package var choices: [String] {
         self == .tableProperties ? TableOptions.propertyNames.sorted() : Consistency.allCases.map(\.name)

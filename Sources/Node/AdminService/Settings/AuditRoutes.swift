@@ -21,12 +21,12 @@ struct AuditRoutes: AdminAuditing {
                     for parameter in request.query {
                         try configuration.set(Settings.auditPrefix + parameter.name, parameter.value)
                     }
-                    try configuration.set(Settings.auditPrefix + "enabled", "true")
+                    try configuration.set(Setting.auditEnabled.name, "true")
                 }
             },
             .post("/auditlog/disable") { (_) throws(AdminFailure) in
                 try await self.changeAudit { (configuration) throws(ConfigurationError) in
-                    try configuration.set(Settings.auditPrefix + "enabled", "false")
+                    try configuration.set(Setting.auditEnabled.name, "false")
                 }
             },
         ]
@@ -41,7 +41,7 @@ struct AuditRoutes: AdminAuditing {
         defer { settings.changes.leave() }
         var next: NodeConfiguration = settings.now
         do throws(ConfigurationError) {
-            for setting in Settings.audit { try next.set(setting.name, parts.configuration.text(setting.name)) }
+            for setting in Settings.audit { try next.set(setting.name, parts.configuration.text(of: setting)) }
             try change(&next)
             _ = try AuditOptions(next)
         } catch {
@@ -55,7 +55,7 @@ struct AuditRoutes: AdminAuditing {
 
     private var auditReport: JSONValue {
         var members: [JSONValue.Member] = Settings.audit.map { setting in
-            let text: String = settings.text(setting.name)
+            let text: String = settings.now.text(of: setting)
             let isTruth: Bool = text == "true" || text == "false"
             return JSONValue.Member(
                 name: String(setting.name.dropFirst(Settings.auditPrefix.count)),

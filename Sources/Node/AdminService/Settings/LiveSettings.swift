@@ -22,8 +22,6 @@ final class LiveSettings: Sendable {
 
     var now: NodeConfiguration { configuration.withLock { $0 } }
 
-    func text(_ name: String) -> String { now.text(name) }
-
     func take(_ configuration: NodeConfiguration) {
         self.configuration.withLock { $0 = configuration }
     }
@@ -32,7 +30,7 @@ final class LiveSettings: Sendable {
     typealias Effect = @Sendable (NodeConfiguration, Node.Parts) async throws -> Void
 
     /// The settings that can be changed while the node runs.
-    static let effects: [String: Effect] = {
+    static let effects: [Setting: Effect] = {
         let timeouts: Effect = { configuration, parts in
             let timeouts: RequestTimeouts = configuration.execution.timeouts
             for shard in parts.group.executors.indices {
@@ -46,49 +44,49 @@ final class LiveSettings: Sendable {
         }
         let views: Effect = { configuration, parts in await parts.views.take(configuration.views) }
         let audit: Effect = { configuration, parts in try await parts.audit.take(configuration) }
-        let others: [String: Effect] = [
-            "read_request_timeout": timeouts, "range_request_timeout": timeouts, "write_request_timeout": timeouts,
-            "counter_write_request_timeout": timeouts, "cas_contention_timeout": timeouts,
-            "truncate_request_timeout": timeouts, "request_timeout": timeouts,
-            "compaction_throughput": { configuration, parts in
+        let others: [Setting: Effect] = [
+            .readRequestTimeout: timeouts, .rangeRequestTimeout: timeouts, .writeRequestTimeout: timeouts,
+            .counterWriteRequestTimeout: timeouts, .casContentionTimeout: timeouts,
+            .truncateRequestTimeout: timeouts, .requestTimeout: timeouts,
+            .compactionThroughput: { configuration, parts in
                 parts.engine.setCompactionThroughput(configuration.storage.compactionByteCountPerSecond)
             },
-            "repair_throughput": { configuration, parts in
+            .repairThroughput: { configuration, parts in
                 parts.engine.setHashThroughput(configuration.storage.hashByteCountPerSecond)
             },
-            "view_build_throughput": views, "view_check_throughput": views,
-            "sstable_verify_window": { configuration, parts in
+            .viewBuildThroughput: views, .viewCheckThroughput: views,
+            .sstableVerifyWindow: { configuration, parts in
                 try await parts.engine.setPatrol(windowSeconds: configuration.storage.verifyWindowSeconds)
             },
-            "continuous_repair": { configuration, parts in
+            .continuousRepair: { configuration, parts in
                 guard let running = parts.repair.current else {
                     throw AdminFailure.unavailable("The node is starting.")
                 }
-                running.continuous.setEnabled(configuration.boolean("continuous_repair"))
+                running.continuous.setEnabled(configuration[.continuousRepair])
                 await parts.views.take(configuration.views)
             },
-            "snapshot_links_per_second": { configuration, parts in
-                parts.engine.setSnapshotPace(linksPerSecond: configuration.integer("snapshot_links_per_second"))
+            .snapshotLinksPerSecond: { configuration, parts in
+                parts.engine.setSnapshotPace(linksPerSecond: configuration[.snapshotLinksPerSecond])
             },
-            "incremental_backups": { configuration, parts in
-                try await parts.engine.setBackups(configuration.boolean("incremental_backups"))
+            .incrementalBackups: { configuration, parts in
+                try await parts.engine.setBackups(configuration[.incrementalBackups])
             },
-            "hinted_handoff_enabled": { configuration, parts in
-                await parts.hints.setEnabled(configuration.boolean("hinted_handoff_enabled"))
+            .hintedHandoffEnabled: { configuration, parts in
+                await parts.hints.setEnabled(configuration[.hintedHandoffEnabled])
             },
-            "hinted_handoff_throttle": { configuration, parts in
+            .hintedHandoffThrottle: { configuration, parts in
                 await parts.delivery.setThrottle(bytesPerSecond: configuration.hints.throttleBytesPerSecond)
             },
-            "max_hint_window": { configuration, parts in parts.hints.setWindow(configuration.hints.window) },
-            "batchlog_replay_throttle": { configuration, parts in
+            .maxHintWindow: { configuration, parts in parts.hints.setWindow(configuration.hints.window) },
+            .batchlogReplayThrottle: { configuration, parts in
                 parts.coordination.batchLog.setThrottle(
                     bytesPerSecond: configuration.batchLog.throttleBytesPerSecond)
             },
-            "slow_query_log_timeout": { configuration, parts in parts.setSlowThreshold(configuration) },
-            "stream_throughput_outbound": streams, "inter_dc_stream_throughput_outbound": streams,
+            .slowQueryLogTimeout: { configuration, parts in parts.setSlowThreshold(configuration) },
+            .streamThroughputOutbound: streams, .interDCStreamThroughputOutbound: streams,
         ]
-        return others.merging(Settings.audit.map { ($0.name, audit) }) { effect, _ in effect }
-            .merging(Settings.guardrails.map { ($0.name, guardrails) }) { effect, _ in effect }
+        return others.merging(Settings.audit.map { ($0, audit) }) { effect, _ in effect }
+            .merging(Settings.guardrails.map { ($0, guardrails) }) { effect, _ in effect }
     }()
 
     static let guardrails: Effect = { configuration, parts in

@@ -52,7 +52,7 @@ struct SettingRoutes: Sendable {
             .change("/logging") { (request) throws(AdminFailure) in try self.setLogLevel(request) },
             .get("/datapaths") { (_) throws(AdminFailure) in self.dataPaths() },
             .get("/seeds") { (_) throws(AdminFailure) in
-                let seeds: [String] = self.settings.text("seeds").split(separator: ",").map {
+                let seeds: [String] = self.settings.now[.seeds].split(separator: ",").map {
                     String($0.filter { $0 != " " })
                 }
                 return .record(["seeds": .texts(seeds)])
@@ -74,7 +74,7 @@ struct SettingRoutes: Sendable {
         .record([
             "name": .string(setting.name), "value": .string(settings.now.shown[setting.name] ?? ""),
             "default": .string(setting.standard), "meaning": .string(setting.meaning),
-            "changeable": .boolean(LiveSettings.effects[setting.name] != nil),
+            "changeable": .boolean(LiveSettings.effects[setting] != nil),
         ])
     }
 
@@ -89,7 +89,7 @@ struct SettingRoutes: Sendable {
         guard let setting = Settings.named(name) else {
             throw .invalid("There is no setting \(name).\(Settings.question(on: name))")
         }
-        guard let effect = LiveSettings.effects[name] else {
+        guard let effect = LiveSettings.effects[setting] else {
             throw .invalid(
                 "The setting \(name) is read only at startup: change it in the configuration file and restart the node."
             )
@@ -134,10 +134,11 @@ struct SettingRoutes: Sendable {
         try await carryOut { try await effect(changed, parts) }
         settings.take(changed)
         for change in changes {
+            let previous: String = Settings.named(change.name).map(before.text(of:)) ?? ""
             parts.log.notice(
                 "A setting was changed",
                 metadata: [
-                    "setting": "\(change.name)", "value": "\(change.value)", "before": "\(before.text(change.name))",
+                    "setting": "\(change.name)", "value": "\(change.value)", "before": "\(previous)",
                 ])
         }
     }

@@ -162,7 +162,7 @@ struct NodeStatistics: Sendable {
         let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
         let running: [CompactionProgress] = try await carryOut { try await parts.engine.compactions() }
         let work: [ShardWork] = try await carryOut { try await parts.engine.work() }
-        let throughput: Int = Int(clamping: SettingText.rate(settings.text("compaction_throughput")) ?? 0)
+        let throughput: Int = settings.now[.compactionThroughput]
         let pending: [JSONValue] = figures.filter { $0.pendingCompactionCount > 0 }.map { figures in
             .record([
                 "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),

@@ -13,9 +13,7 @@ struct SnapshotLinker: Sendable {
     private let time: any TimeSource
     private let gate: SerialGate = SerialGate()
 
-    private static let pathSettings: [String] = [
-        "commitlog_directory", "hints_directory", "audit_logging_options.audit_logs_dir",
-    ]
+    private static let pathSettings: [SettingKey<String>] = [.commitlogDirectory, .hintsDirectory, .auditLogsDir]
 
     init(_ settings: LiveSettings, on host: Host) {
         self.links = SnapshotLinks(in: settings.now.dataDirectory, on: host.disk)
@@ -26,8 +24,8 @@ struct SnapshotLinker: Sendable {
     func add(_ tables: [TableDefinition], ofSnapshot name: String, incomplete: Set<UUID>) async throws {
         await gate.enter()
         defer { gate.leave() }
-        let paths: [String] = SnapshotLinker.pathSettings.map { settings.now.text($0) }
-        let linksPerSecond: Int = settings.now.integer("snapshot_links_per_second")
+        let paths: [String] = SnapshotLinker.pathSettings.map { settings.now[$0] }
+        let linksPerSecond: Int = settings.now[.snapshotLinksPerSecond]
         do {
             try await links.add(tables, ofSnapshot: name, incomplete: incomplete, configuredPaths: paths) {
                 if linksPerSecond > 0 { try await time.sleep(for: .seconds(1) / linksPerSecond) }

@@ -40,7 +40,7 @@ struct SwitchRoutes: Sendable {
             .change("/gossip/enable") { (_) throws(AdminFailure) in try self.serving().gossip.start() },
             .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.serving()).gossip.stop() },
             .get("/backup") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(self.settings.now.boolean("incremental_backups"))])
+                .record(["running": .boolean(self.settings.now[.incrementalBackups])])
             },
             .get("/autocompaction") { (request) throws(AdminFailure) in try await self.automaticCompaction(request) },
             .change("/autocompaction/enable") { (request) throws(AdminFailure) in

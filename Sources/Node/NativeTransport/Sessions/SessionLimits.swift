@@ -39,14 +39,14 @@ package struct SessionLimits: Sendable {
 extension NodeConfiguration {
     var sessions: SessionLimits {
         var limits = SessionLimits()
-        limits.frameByteCount = byteCount("native_transport_max_frame_size")
-        limits.inFlightByteCount = byteCount("native_transport_max_request_data_in_flight_per_ip")
-        limits.nodeInFlightByteCount = byteCount("native_transport_max_request_data_in_flight")
-        limits.connectionCount = integer("native_transport_max_concurrent_connections")
-        limits.connectionCountPerAddress = integer("native_transport_max_concurrent_connections_per_ip")
-        limits.idleTimeout = duration("native_transport_idle_timeout")
-        limits.queueTimeout = duration("native_transport_timeout")
-        limits.allowsOlderProtocols = boolean("native_transport_allow_older_protocols")
+        limits.frameByteCount = self[.nativeTransportMaxFrameSize]
+        limits.inFlightByteCount = self[.nativeTransportMaxRequestDataInFlightPerIP]
+        limits.nodeInFlightByteCount = self[.nativeTransportMaxRequestDataInFlight]
+        limits.connectionCount = self[.nativeTransportMaxConcurrentConnections]
+        limits.connectionCountPerAddress = self[.nativeTransportMaxConcurrentConnectionsPerIP]
+        limits.idleTimeout = self[.nativeTransportIdleTimeout]
+        limits.queueTimeout = self[.nativeTransportTimeout]
+        limits.allowsOlderProtocols = self[.nativeTransportAllowOlderProtocols]
         return limits
     }
 }

@@ -22,7 +22,7 @@ struct FirstRole {
 
     /// The role to reset to a superuser, whatever its current state; nil if none is configured.
     private var reset: String? {
-        let name: String = configuration.text("reset_superuser")
+        let name: String = configuration[.resetSuperuser]
         return name.isEmpty ? nil : name
     }
 
@@ -78,7 +78,7 @@ struct FirstRole {
 
     /// With certificate authentication only, a superuser without a bound identity could never log in.
     private func checkIdentity() throws(ConfigurationError) {
-        guard reset == nil, configuration.text("initial_identity").isEmpty,
+        guard reset == nil, configuration[.initialIdentity].isEmpty,
             try configuration.access().methods == [.certificate]
         else { return }
         throw ConfigurationError(
@@ -94,7 +94,7 @@ struct FirstRole {
             throw ConfigurationError(
                 "The configured password of the initial superuser is invalid: \(error.message).")
         }
-        let (reset, identity) = (self.reset, configuration.text("initial_identity"))
+        let (reset, identity) = (self.reset, configuration[.initialIdentity])
         let decided: ClusterMetadata = try await metadata.change(timeout: .seconds(10)) { before in
             if reset == nil, !before.access.roles.isEmpty { return nil }
             let name: String = reset ?? FirstRole.name
@@ -132,9 +132,9 @@ struct FirstRole {
     }
 
     private func configuredPassword() async throws -> String? {
-        let text: String = configuration.text("initial_password")
+        let text: String = configuration[.initialPassword]
         if !text.isEmpty { return text }
-        let path: String = configuration.text("initial_password_file")
+        let path: String = configuration[.initialPasswordFile]
         if path.isEmpty { return nil }
         let bytes: [UInt8] = try await SettingFile("initial_password_file", path).read(host)
         let line: Substring = String(decoding: bytes, as: UTF8.self).prefix { !$0.isNewline }

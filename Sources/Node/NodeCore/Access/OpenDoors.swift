@@ -16,9 +16,8 @@ package struct OpenDoors {
     package private(set) var reasons: [Door: String] = [:]
 
     init(_ configuration: NodeConfiguration, clients: SocketAddress, nodes: SocketAddress?) {
-        let prefix = "client_encryption_options."
-        let isEncrypted: Bool = configuration.boolean(prefix + "enabled") && !configuration.boolean(prefix + "optional")
-        let wantsCertificates: Bool = isEncrypted && configuration.text(prefix + "require_client_auth") == "true"
+        let isEncrypted: Bool = configuration[.clientEncryptionEnabled] && !configuration[.clientEncryptionOptional]
+        let wantsCertificates: Bool = isEncrypted && configuration[.clientEncryptionRequireClientAuth] == "true"
         let methods: [AccessOptions.Method] = (try? configuration.access().methods) ?? []
         if !clients.isLoopback {
             if methods.isEmpty, !wantsCertificates {
@@ -29,11 +28,10 @@ package struct OpenDoors {
                     "Passwords sent to \(clients) can be intercepted: client_encryption_options does not require TLS."
             }
         }
-        let between = "server_encryption_options."
         let isClosed: Bool =
-            configuration.text(between + "internode_encryption") == "all"
-            && !configuration.boolean(between + "optional")
-            && configuration.text(between + "require_client_auth") == "true"
+            configuration[.internodeEncryption] == "all"
+            && !configuration[.serverEncryptionOptional]
+            && configuration[.serverEncryptionRequireClientAuth] == "true"
         if let nodes, !nodes.isLoopback, !isClosed {
             reasons[.nodes] =
                 "Anyone who can reach \(nodes) can impersonate a node: server_encryption_options does not require certificates."

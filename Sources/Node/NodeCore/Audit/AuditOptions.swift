@@ -19,25 +19,27 @@ package struct AuditOptions: Sendable, Equatable {
 
     /// - Throws: an error that names the key with an invalid value.
     package init(_ configuration: NodeConfiguration) throws(ConfigurationError) {
-        func text(_ key: String) -> String { configuration.text(Settings.auditPrefix + key) }
-        isEnabled = text("enabled") == "true"
+        isEnabled = configuration[.auditEnabled]
         place =
-            switch text("logger") {
+            switch configuration[.auditLogger] {
             case "NodeLogAuditLogger": .nodeLog
             case "NoOpAuditLogger": .nowhere
             default: .files
             }
         filter = try AuditFilter(
-            keyspaces: NameFilter(included: text("included_keyspaces"), excluded: text("excluded_keyspaces")),
+            keyspaces: NameFilter(
+                included: configuration[.auditIncludedKeyspaces], excluded: configuration[.auditExcludedKeyspaces]),
             categories: NameFilter(
-                included: text("included_categories").uppercased(), excluded: text("excluded_categories").uppercased()),
-            users: NameFilter(included: text("included_users"), excluded: text("excluded_users")))
-        let directory: String = text("audit_logs_dir")
+                included: configuration[.auditIncludedCategories].uppercased(),
+                excluded: configuration[.auditExcludedCategories].uppercased()),
+            users: NameFilter(
+                included: configuration[.auditIncludedUsers], excluded: configuration[.auditExcludedUsers]))
+        let directory: String = configuration[.auditLogsDir]
         self.directory = directory.isEmpty ? configuration.dataDirectory + "/audit" : directory
-        cycle = AuditCycle(rawValue: text("roll_cycle")) ?? .hourly
-        waitsForRoom = text("block") == "true"
-        queueByteLimit = configuration.byteCount(Settings.auditPrefix + "max_queue_weight")
-        fileByteLimit = configuration.byteCount(Settings.auditPrefix + "max_log_size")
+        cycle = AuditCycle(rawValue: configuration[.auditRollCycle]) ?? .hourly
+        waitsForRoom = configuration[.auditBlock]
+        queueByteLimit = configuration[.auditMaxQueueWeight]
+        fileByteLimit = configuration[.auditMaxLogSize]
         guard queueByteLimit > 0 else {
             throw ConfigurationError("The setting audit_logging_options.max_queue_weight is 0: no entry would be kept.")
         }

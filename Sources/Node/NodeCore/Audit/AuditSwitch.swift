@@ -49,7 +49,7 @@ package final class AuditSwitch: Sendable {
             "Audit logging is enabled",
             metadata: [
                 "audit.directory": "\(options.place == .files ? options.directory : "")",
-                "audit.logger": "\(configuration.text(Settings.auditPrefix + "logger"))",
+                "audit.logger": "\(configuration[.auditLogger])",
             ])
     }
 

@@ -27,12 +27,12 @@ extension Node.Parts {
 
     /// Starts recording requests that take at least `slow_query_log_timeout`.
     func keepSlowRequests(_ requests: SlowRequests, from configuration: NodeConfiguration) {
-        let threshold: Duration = configuration.duration("slow_query_log_timeout")
+        let threshold: Duration = configuration[.slowQueryLogTimeout]
         changeStatements { $0.keepSlow(requests, from: threshold) }
     }
 
     package func setSlowThreshold(_ configuration: NodeConfiguration) {
-        let threshold: Duration = configuration.duration("slow_query_log_timeout")
+        let threshold: Duration = configuration[.slowQueryLogTimeout]
         changeStatements { service in
             if let requests = service.slowRequests { service.keepSlow(requests, from: threshold) }
         }

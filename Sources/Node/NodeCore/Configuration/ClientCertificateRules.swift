@@ -23,9 +23,8 @@ final class ClientCertificateRules: Sendable {
     private static let nameLimit = 100
 
     init(_ configuration: NodeConfiguration, _ time: any TimeSource, _ log: Logger) {
-        let prefix: String = "client_encryption_options."
-        self.longestSeconds = configuration.duration(prefix + "max_certificate_validity_period").components.seconds
-        self.warningSeconds = configuration.duration(prefix + "certificate_validity_warn_threshold").components.seconds
+        self.longestSeconds = configuration[.clientEncryptionMaxCertificateValidityPeriod].components.seconds
+        self.warningSeconds = configuration[.clientEncryptionCertificateValidityWarnThreshold].components.seconds
         self.time = time
         self.log = log
     }

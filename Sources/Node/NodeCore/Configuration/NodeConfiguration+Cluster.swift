@@ -8,52 +8,52 @@ package import Environment
 extension NodeConfiguration {
     package var messages: MessageSettings {
         var settings = MessageSettings()
-        settings.compression = InternodeCompression(rawValue: text("internode_compression")) ?? .dc
-        settings.connectTimeout = duration("internode_tcp_connect_timeout")
+        settings.compression = InternodeCompression(rawValue: self[.internodeCompression]) ?? .dc
+        settings.connectTimeout = self[.internodeTCPConnectTimeout]
         settings.formats = formats
         return settings
     }
 
     package var gossip: GossipLoop.Settings {
         var settings = GossipLoop.Settings()
-        settings.phiThreshold = Double(integer("phi_convict_threshold"))
+        settings.phiThreshold = Double(self[.phiConvictThreshold])
         return settings
     }
 
     package var hints: HintOptions {
-        let directory: String = text("hints_directory")
+        let directory: String = self[.hintsDirectory]
         var options = HintOptions(directory: directory.isEmpty ? dataDirectory + "/hints" : directory)
         options.inventoryDirectory = dataDirectory + "/metadata"
-        options.durability = text("commitlog_sync") == "periodic" ? .written : .synced
-        options.isEnabled = boolean("hinted_handoff_enabled")
-        options.disabledDatacenters = text("hinted_handoff_disabled_datacenters").split(separator: ",").map {
+        options.durability = self[.commitlogSync] == "periodic" ? .written : .synced
+        options.isEnabled = self[.hintedHandoffEnabled]
+        options.disabledDatacenters = self[.hintedHandoffDisabledDatacenters].split(separator: ",").map {
             String($0.filter { $0 != " " })
         }
-        options.window = duration("max_hint_window")
-        options.maximumBytesPerTarget = byteCount("max_hints_size_per_host")
-        options.fileByteCount = byteCount("max_hints_file_size")
-        options.flushPeriod = duration("hints_flush_period")
-        options.throttleBytesPerSecond = byteCount("hinted_handoff_throttle")
+        options.window = self[.maxHintWindow]
+        options.maximumBytesPerTarget = self[.maxHintsSizePerHost]
+        options.fileByteCount = self[.maxHintsFileSize]
+        options.flushPeriod = self[.hintsFlushPeriod]
+        options.throttleBytesPerSecond = self[.hintedHandoffThrottle]
         return options
     }
 
     var continuousRepair: ContinuousRepair.Options {
         var options = ContinuousRepair.Options()
-        options.isEnabled = boolean("continuous_repair")
-        options.window = duration("continuous_repair_window")
+        options.isEnabled = self[.continuousRepair]
+        options.window = self[.continuousRepairWindow]
         return options
     }
 
     package var streams: StreamSettings {
         var settings = StreamSettings()
-        settings.bytesPerSecond = rate("stream_throughput_outbound")
-        settings.interDatacenterBytesPerSecond = rate("inter_dc_stream_throughput_outbound")
+        settings.bytesPerSecond = self[.streamThroughputOutbound]
+        settings.interDatacenterBytesPerSecond = self[.interDCStreamThroughputOutbound]
         return settings
     }
 
     package var batchLog: BatchLog.Options {
         var options = BatchLog.Options()
-        options.throttleBytesPerSecond = byteCount("batchlog_replay_throttle")
+        options.throttleBytesPerSecond = self[.batchlogReplayThrottle]
         return options
     }
 }

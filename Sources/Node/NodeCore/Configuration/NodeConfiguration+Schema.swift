@@ -5,8 +5,8 @@ import Query
 
 /// The settings that schema changes and user-defined functions depend on.
 extension NodeConfiguration {
-    private var areViewsEnabled: Bool { boolean("materialized_views_enabled") }
-    private var areFunctionsEnabled: Bool { boolean("user_defined_functions_enabled") }
+    private var areViewsEnabled: Bool { self[.materializedViewsEnabled] }
+    private var areFunctionsEnabled: Bool { self[.userDefinedFunctionsEnabled] }
 
     var functionCatalog: FunctionCatalog { FunctionCatalog(isEnabled: areFunctionsEnabled) }
 
@@ -19,7 +19,7 @@ extension NodeConfiguration {
         SchemaChanges(
             log: log, host: coordination.parts.host, timeout: execution.timeouts.other,
             areViewsEnabled: areViewsEnabled, defaultCompaction: try defaultCompaction,
-            dataCenterAlias: text("data_center_alias"), applied: applied, areFunctionsEnabled: areFunctionsEnabled,
+            dataCenterAlias: self[.dataCenterAlias], applied: applied, areFunctionsEnabled: areFunctionsEnabled,
             recreationStamp: coordination.truncation.recreationStamp, liveness: coordination.parts.liveness)
     }
 }

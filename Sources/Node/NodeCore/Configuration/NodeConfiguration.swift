@@ -27,14 +27,14 @@ package struct NodeConfiguration: Sendable {
         guard let value = setting.value(of: text) else {
             throw ConfigurationError("Invalid value \"\(text)\" for setting \(name): expected \(setting.wanted).")
         }
-        if name == "default_compaction" { _ = try NodeConfiguration.compaction(value) }
-        if name == "backup_destinations" { _ = try NodeConfiguration.backupDestinations(value) }
+        if setting == .defaultCompaction { _ = try NodeConfiguration.compaction(value) }
+        if setting == .backupDestinations { _ = try NodeConfiguration.backupDestinations(value) }
         values[name] = try Settings.classNames(name, value)
     }
 
     /// The compaction strategy of new tables that do not specify one.
     package var defaultCompaction: DefaultCompaction {
-        get throws(ConfigurationError) { try NodeConfiguration.compaction(text("default_compaction")) }
+        get throws(ConfigurationError) { try NodeConfiguration.compaction(self[.defaultCompaction]) }
     }
 
     private static func compaction(_ text: String) throws(ConfigurationError) -> DefaultCompaction {
@@ -59,18 +59,17 @@ package struct NodeConfiguration: Sendable {
         try set(name, list.joined(separator: ","))
     }
 
+    package subscript<Value>(key: SettingKey<Value>) -> Value { key.parse(text(of: key)) }
+
+    /// Returns a value as it would appear in the configuration file.
+    package func text(of setting: Setting) -> String { values[setting.name] ?? "" }
+
     package func text(_ name: String) -> String { values[name] ?? "" }
     package func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
     package func boolean(_ name: String) -> Bool { text(name) == "true" }
-    package func byteCount(_ name: String) -> Int { Int(clamping: SettingText.size(text(name)) ?? 0) }
-    /// In bytes per second.
-    package func rate(_ name: String) -> Int { Int(clamping: SettingText.rate(text(name)) ?? 0) }
-    package func milliseconds(_ name: String) -> Int {
-        Int(clamping: (SettingText.duration(text(name)) ?? 0) / 1_000_000)
-    }
 
-    package func duration(_ name: String) -> Duration {
-        .nanoseconds(SettingText.duration(text(name)) ?? 0)
+    private func milliseconds(_ key: SettingKey<Duration>) -> Int {
+        Int(clamping: (SettingText.duration(text(of: key)) ?? 0) / 1_000_000)
     }
 
     /// All settings and their values for `system_views.settings`, with secrets masked.
@@ -81,63 +80,63 @@ package struct NodeConfiguration: Sendable {
     }
 
     /// Settings that are addresses of this node.
-    package static let addressNames = [
-        "listen_address", "broadcast_address", "rpc_address", "broadcast_rpc_address", "probe_address",
+    package static let addressKeys: [SettingKey<String>] = [
+        .listenAddress, .broadcastAddress, .rpcAddress, .broadcastRPCAddress, .probeAddress,
     ]
 
-    package var dataDirectory: String { text("data_file_directories") }
+    package var dataDirectory: String { self[.dataFileDirectories] }
 
     package var storage: StorageOptions {
-        let log: String = text("commitlog_directory")
+        let log: String = self[.commitlogDirectory]
         var options = StorageOptions(
             dataDirectory: dataDirectory, commitLogDirectory: log.isEmpty ? dataDirectory + "/commitlog" : log)
-        switch text("commitlog_sync") {
-        case "periodic": options.sync = .periodic(milliseconds: max(1, milliseconds("commitlog_sync_period")))
-        case "group": options.sync = .group(windowMilliseconds: milliseconds("commitlog_sync_group_window"))
+        switch self[.commitlogSync] {
+        case "periodic": options.sync = .periodic(milliseconds: max(1, milliseconds(.commitlogSyncPeriod)))
+        case "group": options.sync = .group(windowMilliseconds: milliseconds(.commitlogSyncGroupWindow))
         default: options.sync = .batch
         }
-        options.segmentByteCount = byteCount("commitlog_segment_size")
-        options.logSpaceByteCount = byteCount("commitlog_total_space")
-        options.memtableByteCount = byteCount("memtable_heap_space")
-        options.flushThreshold = Double(integer("memtable_cleanup_threshold")) / 100
-        options.blockCacheByteCount = byteCount("file_cache_size")
-        options.compactionByteCountPerSecond = rate("compaction_throughput")
-        options.hashByteCountPerSecond = rate("repair_throughput")
-        options.verifyWindowSeconds = Int64(milliseconds("sstable_verify_window") / 1_000)
-        options.isAutoSnapshotEnabled = boolean("auto_snapshot")
-        let kept: Int = milliseconds("auto_snapshot_ttl")
+        options.segmentByteCount = self[.commitlogSegmentSize]
+        options.logSpaceByteCount = self[.commitlogTotalSpace]
+        options.memtableByteCount = self[.memtableHeapSpace]
+        options.flushThreshold = Double(self[.memtableCleanupThreshold]) / 100
+        options.blockCacheByteCount = self[.fileCacheSize]
+        options.compactionByteCountPerSecond = self[.compactionThroughput]
+        options.hashByteCountPerSecond = self[.repairThroughput]
+        options.verifyWindowSeconds = Int64(milliseconds(.sstableVerifyWindow) / 1_000)
+        options.isAutoSnapshotEnabled = self[.autoSnapshot]
+        let kept: Int = milliseconds(.autoSnapshotTTL)
         options.autoSnapshotMilliseconds = kept > 0 ? Int64(kept) : nil
-        options.commitFailurePolicy = CommitLogOptions.FailurePolicy(rawValue: text("commit_failure_policy")) ?? .stop
+        options.commitFailurePolicy = CommitLogOptions.FailurePolicy(rawValue: self[.commitFailurePolicy]) ?? .stop
         return options
     }
 
     package func queryLimits() throws(ConfigurationError) -> QueryLimits {
         var limits = QueryLimits()
-        limits.batchWarnByteCount = byteCount("batch_size_warn_threshold")
-        limits.batchFailByteCount = byteCount("batch_size_fail_threshold")
-        limits.unloggedBatchPartitionWarnCount = integer("unlogged_batch_across_partitions_warn_threshold")
-        limits.tombstoneWarnCount = integer("tombstone_warn_threshold")
-        limits.tombstoneFailureCount = integer("tombstone_failure_threshold")
-        limits.acceptsTransactions = boolean("transactions_enabled")
+        limits.batchWarnByteCount = self[.batchSizeWarnThreshold]
+        limits.batchFailByteCount = self[.batchSizeFailThreshold]
+        limits.unloggedBatchPartitionWarnCount = self[.unloggedBatchAcrossPartitionsWarnThreshold]
+        limits.tombstoneWarnCount = self[.tombstoneWarnThreshold]
+        limits.tombstoneFailureCount = self[.tombstoneFailureThreshold]
+        limits.acceptsTransactions = self[.transactionsEnabled]
         limits.guardrails = try guardrails()
         return limits
     }
 
     package var execution: ExecutionLimits {
         var limits = ExecutionLimits()
-        limits.timeouts.read = duration("read_request_timeout")
-        limits.timeouts.range = duration("range_request_timeout")
-        limits.timeouts.write = duration("write_request_timeout")
-        limits.timeouts.counterWrite = duration("counter_write_request_timeout")
-        limits.timeouts.contention = duration("cas_contention_timeout")
-        limits.timeouts.truncate = duration("truncate_request_timeout")
-        limits.timeouts.other = duration("request_timeout")
-        limits.statementCacheByteCount = byteCount("prepared_statements_cache_size")
+        limits.timeouts.read = self[.readRequestTimeout]
+        limits.timeouts.range = self[.rangeRequestTimeout]
+        limits.timeouts.write = self[.writeRequestTimeout]
+        limits.timeouts.counterWrite = self[.counterWriteRequestTimeout]
+        limits.timeouts.contention = self[.casContentionTimeout]
+        limits.timeouts.truncate = self[.truncateRequestTimeout]
+        limits.timeouts.other = self[.requestTimeout]
+        limits.statementCacheByteCount = self[.preparedStatementsCacheSize]
         return limits
     }
 
     /// - Throws: an error that names the invalid part of `log_level_overrides`.
     package func logLevels() throws(ConfigurationError) -> LogLevels {
-        try LogLevels(usual: text("log_level"), overrides: text("log_level_overrides"))
+        try LogLevels(usual: self[.logLevel], overrides: self[.logLevelOverrides])
     }
 }

@@ -20,49 +20,48 @@ package struct PortSecurity {
 
     /// Returns the TLS context of the admin port, or nil if it is unencrypted.
     package func admin() async throws -> (any TransportSecurity)? {
-        let names = Names.admin
-        if configuration.text(names.certificate).isEmpty, configuration.text(names.key).isEmpty { return nil }
-        return try await certificates.first(.admin, names.certificate) {
-            let security: ServerSecurity = try await server(names)
-            return files(of: security) { [try await prepare(security, names)] }
+        let keys = Keys.admin
+        if configuration[keys.certificate].isEmpty, configuration[keys.key].isEmpty { return nil }
+        return try await certificates.first(.admin, keys.certificate.name) {
+            let security: ServerSecurity = try await server(keys)
+            return files(of: security) { [try await prepare(security, keys)] }
         }[0]
     }
 
     /// Returns the TLS context of the client port, or nil if it is unencrypted.
     package func clients() async throws -> (any TransportSecurity)? {
-        let prefix: String = "client_encryption_options."
-        let isOptional: Bool = configuration.boolean(prefix + "optional")
-        guard configuration.boolean(prefix + "enabled") else {
+        let isOptional: Bool = configuration[.clientEncryptionOptional]
+        guard configuration[.clientEncryptionEnabled] else {
             if !isOptional { return nil }
             throw ConfigurationError.permanent(
-                "\(prefix)optional makes TLS optional for clients, and requires \(prefix)enabled.")
+                "client_encryption_options.optional makes TLS optional for clients, and requires "
+                    + "client_encryption_options.enabled.")
         }
-        let names = Names(below: prefix)
+        let keys = Keys.client
         let rules = ClientCertificateRules(configuration, host.time, log)
-        return try await certificates.first(.clients, names.certificate) {
-            var security: ServerSecurity = try await server(names, isOptional)
+        return try await certificates.first(.clients, keys.certificate.name) {
+            var security: ServerSecurity = try await server(keys, isOptional)
             security.objection = { rules.objection(to: $0, from: $1) }
-            return files(of: security) { [security] in [try await prepare(security, names)] }
+            return files(of: security) { [security] in [try await prepare(security, keys)] }
         }[0]
     }
 
     /// Adds the internode TLS contexts to the messaging settings.
     func secured(_ plain: MessageSettings) async throws -> MessageSettings {
-        let prefix: String = "server_encryption_options."
-        let encryption = InternodeEncryption(rawValue: configuration.text(prefix + "internode_encryption")) ?? .none
-        let isOptional: Bool = configuration.boolean(prefix + "optional")
+        let encryption = InternodeEncryption(rawValue: configuration[.internodeEncryption]) ?? .none
+        let isOptional: Bool = configuration[.serverEncryptionOptional]
         guard encryption != .none || isOptional else { return plain }
-        let names = Names(below: prefix)
-        guard !configuration.text(names.trusted).isEmpty else {
+        let keys = Keys.internode
+        guard !configuration[keys.trusted].isEmpty else {
             throw ConfigurationError.permanent(
-                "Internode TLS requires \(prefix)trusted_certificates: the CAs that sign node certificates.")
+                "Internode TLS requires \(keys.trusted.name): the CAs that sign node certificates.")
         }
         // Peers in the same rack or datacenter may use plaintext, and their location is known only after the handshake.
         let takesBoth: Bool = isOptional || encryption != .all
-        let made: [any TransportSecurity] = try await certificates.first(.nodes, names.certificate) {
-            let listening: ServerSecurity = try await server(names, takesBoth)
+        let made: [any TransportSecurity] = try await certificates.first(.nodes, keys.certificate.name) {
+            let listening: ServerSecurity = try await server(keys, takesBoth)
             return files(of: listening) {
-                [try await prepare(listening, names), try await calling(listening, names, prefix)]
+                [try await prepare(listening, keys), try await calling(listening, keys)]
             }
         }
         var settings: MessageSettings = plain
@@ -74,50 +73,40 @@ package struct PortSecurity {
     }
 
     /// Builds the TLS context for outbound internode connections.
-    private func calling(
-        _ listening: ServerSecurity, _ names: Names, _ prefix: String
-    ) async throws -> any TransportSecurity {
+    private func calling(_ listening: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
         var security = ClientSecurity()
         security.identity = listening.identity
         security.trusted = listening.trusted
-        let isExact: Bool = configuration.boolean(prefix + "require_endpoint_verification")
+        let isExact: Bool = configuration[.serverEncryptionRequireEndpointVerification]
         security.verification = isExact ? .full : .certificate
         do throws(NetworkError) {
             return try await host.network.prepare(security)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
-            throw ConfigurationError(sentence(fault, names))
+            throw ConfigurationError(sentence(fault, keys))
         }
     }
 
-    /// The names of one port's TLS settings.
-    private struct Names: Sendable {
-        let certificate: String
-        let key: String
-        let trusted: String
-        let clients: String
+    /// The TLS settings of one port.
+    private struct Keys: Sendable {
+        let certificate: SettingKey<String>
+        let key: SettingKey<String>
+        let trusted: SettingKey<String>
+        let clients: SettingKey<String>
 
-        static let admin = Names(
-            certificate: "admin_tls_certificate", key: "admin_tls_key", trusted: "admin_tls_trusted_certificates",
-            clients: "admin_tls_require_client_auth")
-
-        private init(certificate: String, key: String, trusted: String, clients: String) {
-            self.certificate = certificate
-            self.key = key
-            self.trusted = trusted
-            self.clients = clients
-        }
-
-        /// The names under a prefix such as `client_encryption_options.`.
-        init(below prefix: String) {
-            self.init(
-                certificate: prefix + "certificate", key: prefix + "key", trusted: prefix + "trusted_certificates",
-                clients: prefix + "require_client_auth")
-        }
+        static let admin = Keys(
+            certificate: .adminTLSCertificate, key: .adminTLSKey,
+            trusted: .adminTLSTrustedCertificates, clients: .adminTLSRequireClientAuth)
+        static let client = Keys(
+            certificate: .clientEncryptionCertificate, key: .clientEncryptionKey,
+            trusted: .clientEncryptionTrustedCertificates, clients: .clientEncryptionRequireClientAuth)
+        static let internode = Keys(
+            certificate: .serverEncryptionCertificate, key: .serverEncryptionKey,
+            trusted: .serverEncryptionTrustedCertificates, clients: .serverEncryptionRequireClientAuth)
     }
 
-    private func file(_ setting: String) -> SettingFile {
-        SettingFile(setting, configuration.text(setting))
+    private func file(_ key: SettingKey<String>) -> SettingFile {
+        SettingFile(key.name, configuration[key])
     }
 
     private func files(
@@ -128,54 +117,54 @@ package struct PortSecurity {
             prepare: prepare)
     }
 
-    private func server(_ names: Names, _ acceptsPlain: Bool = false) async throws -> ServerSecurity {
-        var security = ServerSecurity(try await identity(names))
+    private func server(_ keys: Keys, _ acceptsPlain: Bool = false) async throws -> ServerSecurity {
+        var security = ServerSecurity(try await identity(keys))
         security.acceptsPlain = acceptsPlain
-        if !configuration.text(names.trusted).isEmpty { security.trusted = try await file(names.trusted).read(host) }
-        switch configuration.text(names.clients) {
+        if !configuration[keys.trusted].isEmpty { security.trusted = try await file(keys.trusted).read(host) }
+        switch configuration[keys.clients] {
         case "true": security.clientCertificates = .required
         case "optional": security.clientCertificates = .checked
         default: break
         }
         if security.clientCertificates != .ignored, security.trusted.isEmpty {
             throw ConfigurationError.permanent(
-                "\(names.clients) requires \(names.trusted): the CAs that sign client certificates.")
+                "\(keys.clients.name) requires \(keys.trusted.name): the CAs that sign client certificates.")
         }
         return security
     }
 
-    private func identity(_ names: Names) async throws -> TransportIdentity {
-        for (missing, other) in [(names.certificate, names.key), (names.key, names.certificate)]
-        where configuration.text(missing).isEmpty {
+    private func identity(_ keys: Keys) async throws -> TransportIdentity {
+        for (missing, other) in [(keys.certificate, keys.key), (keys.key, keys.certificate)]
+        where configuration[missing].isEmpty {
             throw ConfigurationError.permanent(
-                "TLS requires the setting \(missing) as well as \(other): the path of a PEM file.")
+                "TLS requires the setting \(missing.name) as well as \(other.name): the path of a PEM file.")
         }
         return TransportIdentity(
-            certificateChain: try await file(names.certificate).read(host),
-            privateKey: try await file(names.key).read(host))
+            certificateChain: try await file(keys.certificate).read(host),
+            privateKey: try await file(keys.key).read(host))
     }
 
-    private func prepare(_ security: ServerSecurity, _ names: Names) async throws -> any TransportSecurity {
+    private func prepare(_ security: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
         do throws(NetworkError) {
             return try await host.network.prepare(security)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
-            throw ConfigurationError(sentence(fault, names))
+            throw ConfigurationError(sentence(fault, keys))
         }
     }
 
-    private func sentence(_ fault: SecurityFault, _ names: Names) -> String {
-        let certificate: String = "The certificate in \(file(names.certificate))"
-        let key: String = "The key in \(file(names.key))"
+    private func sentence(_ fault: SecurityFault, _ keys: Keys) -> String {
+        let certificate: String = "The certificate in \(file(keys.certificate))"
+        let key: String = "The key in \(file(keys.key))"
         return switch fault {
-        case .malformedCertificate: "There is no PEM certificate in \(file(names.certificate))."
-        case .malformedKey: "There is no PEM private key in \(file(names.key))."
+        case .malformedCertificate: "There is no PEM certificate in \(file(keys.certificate))."
+        case .malformedKey: "There is no PEM private key in \(file(keys.key))."
         case .lockedKey: "\(key) is protected by a passphrase; only unencrypted keys are supported."
-        case .malformedTrust: "There is no PEM certificate in \(file(names.trusted))."
-        case .keyMismatch: "\(key) does not match the certificate in \(file(names.certificate))."
+        case .malformedTrust: "There is no PEM certificate in \(file(keys.trusted))."
+        case .keyMismatch: "\(key) does not match the certificate in \(file(keys.certificate))."
         case .expired(let end): "\(certificate) expired on \(CivilDate.text(ofSeconds: end))."
         case .notYetValid(let begin): "\(certificate) is not valid before \(CivilDate.text(ofSeconds: begin))."
-        case .unavailable: "This build does not support TLS: \(names.certificate) cannot be set."
+        case .unavailable: "This build does not support TLS: \(keys.certificate.name) cannot be set."
         default: "\(certificate) cannot be used: \(fault)."
         }
     }

@@ -16,14 +16,27 @@ package enum SettingKind: Sendable {
     case rate
 }
 
-/// One key of the configuration.
-package struct Setting: Sendable {
+/// One setting, regardless of the type of its value. Each is a static constant of type `SettingKey`.
+///
+/// Sendable because all stored properties are constants, here and in the only subclass.
+package class Setting: Hashable, @unchecked Sendable {
     package let name: String
     package let kind: SettingKind
     /// The default value as it would appear in the file; empty if the value is computed at startup.
     package let standard: String
     /// A one-sentence description for users.
     package let meaning: String
+
+    init(_ name: String, _ kind: SettingKind, _ defaultValue: String, _ meaning: String) {
+        self.name = name
+        self.kind = kind
+        self.standard = defaultValue
+        self.meaning = meaning
+    }
+
+    package static func == (left: Setting, right: Setting) -> Bool { left.name == right.name }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(name) }
 
     /// Returns the normalized value, or nil if the text is invalid.
     package func value(of text: String) -> String? {

@@ -1,52 +1,8 @@
 /// The settings for authentication and authorization.
 extension Settings {
     static let access: [Setting] = [
-        Setting(
-            name: "authenticator", kind: .text, standard: "AllowAllAuthenticator",
-            meaning: "How clients authenticate: AllowAllAuthenticator, PasswordAuthenticator, MutualTlsAuthenticator, "
-                + "or the last two."
-        ),
-        Setting(
-            name: "authorizer", kind: .text, standard: "",
-            meaning: "How permissions are checked: CassandraAuthorizer or AllowAllAuthorizer; empty for the former if "
-                + "clients log in."
-        ),
-        Setting(
-            name: "network_authorizer", kind: .text, standard: "CassandraNetworkAuthorizer",
-            meaning: "Whether the datacenter restrictions of roles are enforced; AllowAllNetworkAuthorizer disables "
-                + "them."
-        ),
-        Setting(
-            name: "cidr_authorizer", kind: .text, standard: "CassandraCIDRAuthorizer",
-            meaning: "Whether the CIDR restrictions of roles are enforced; AllowAllCIDRAuthorizer disables them."
-        ),
-        Setting(
-            name: "role_manager", kind: .text, standard: "CassandraRoleManager",
-            meaning: "There is only one role manager: roles are stored in the cluster metadata."),
-        Setting(
-            name: "credentials_validity", kind: .duration, standard: "10m",
-            meaning: "How long a verified password is cached; a password change takes effect immediately."
-        ),
-        Setting(
-            name: "initial_password", kind: .text, standard: "",
-            meaning: "The password of the initial superuser, cassandra; empty to generate one into a file in the data "
-                + "directory."
-        ),
-        Setting(
-            name: "initial_password_file", kind: .text, standard: "",
-            meaning: "The file that contains the password of the initial superuser."),
-        Setting(
-            name: "initial_identity", kind: .text, standard: "",
-            meaning: "The certificate identity of the initial superuser; empty for none."),
-        Setting(
-            name: "admin_roles", kind: .boolean, standard: "false",
-            meaning: "Whether the admin port authenticates roles: SELECT ON ALL MBEANS permits reads, and EXECUTE "
-                + "permits changes."
-        ),
-        Setting(
-            name: "reset_superuser", kind: .text, standard: "",
-            meaning: "A role that is made a superuser with the initial password at startup, to recover lost access."
-        ),
+        .authenticator, .authorizer, .networkAuthorizer, .cidrAuthorizer, .roleManager, .credentialsValidity,
+        .initialPassword, .initialPasswordFile, .initialIdentity, .adminRoles, .resetSuperuser,
     ]
 
     /// The supported Java class names for each setting. They may be written with or without their package.
@@ -87,6 +43,45 @@ extension Settings {
     }
 }
 
+extension Setting {
+    package static let authenticator: SettingKey<String> = .text(
+        "authenticator", default: "AllowAllAuthenticator",
+        meaning: "How clients authenticate: AllowAllAuthenticator, PasswordAuthenticator, MutualTlsAuthenticator, "
+            + "or the last two.")
+    package static let authorizer: SettingKey<String> = .text(
+        "authorizer", default: "",
+        meaning: "How permissions are checked: CassandraAuthorizer or AllowAllAuthorizer; empty for the former if "
+            + "clients log in.")
+    package static let networkAuthorizer: SettingKey<String> = .text(
+        "network_authorizer", default: "CassandraNetworkAuthorizer",
+        meaning: "Whether the datacenter restrictions of roles are enforced; AllowAllNetworkAuthorizer disables "
+            + "them.")
+    package static let cidrAuthorizer: SettingKey<String> = .text(
+        "cidr_authorizer", default: "CassandraCIDRAuthorizer",
+        meaning: "Whether the CIDR restrictions of roles are enforced; AllowAllCIDRAuthorizer disables them.")
+    package static let roleManager: SettingKey<String> = .text(
+        "role_manager", default: "CassandraRoleManager",
+        meaning: "There is only one role manager: roles are stored in the cluster metadata.")
+    package static let credentialsValidity: SettingKey<Duration> = .duration(
+        "credentials_validity", default: "10m",
+        meaning: "How long a verified password is cached; a password change takes effect immediately.")
+    package static let initialPassword: SettingKey<String> = .text(
+        "initial_password", default: "",
+        meaning: "The password of the initial superuser, cassandra; empty to generate one into a file in the data "
+            + "directory.")
+    package static let initialPasswordFile: SettingKey<String> = .text(
+        "initial_password_file", default: "", meaning: "The file that contains the password of the initial superuser.")
+    package static let initialIdentity: SettingKey<String> = .text(
+        "initial_identity", default: "", meaning: "The certificate identity of the initial superuser; empty for none.")
+    package static let adminRoles: SettingKey<Bool> = .boolean(
+        "admin_roles", default: "false",
+        meaning: "Whether the admin port authenticates roles: SELECT ON ALL MBEANS permits reads, and EXECUTE "
+            + "permits changes.")
+    package static let resetSuperuser: SettingKey<String> = .text(
+        "reset_superuser", default: "",
+        meaning: "A role that is made a superuser with the initial password at startup, to recover lost access.")
+}
+
 /// How clients are authenticated and authorized.
 package struct AccessOptions: Sendable, Equatable {
     package enum Method: String, Sendable {
@@ -109,7 +104,7 @@ extension NodeConfiguration {
     /// - Throws: if settings contradict each other.
     package func access() throws(ConfigurationError) -> AccessOptions {
         var options = AccessOptions()
-        let names: [Substring] = text("authenticator").split(separator: ",")
+        let names: [Substring] = self[.authenticator].split(separator: ",")
         for name in names {
             switch name {
             case "PasswordAuthenticator": options.methods.append(.password)
@@ -120,21 +115,21 @@ extension NodeConfiguration {
                     "AllowAllAuthenticator cannot be combined with other authenticators.")
             }
         }
-        let authorizer: String = text("authorizer")
+        let authorizer: String = self[.authorizer]
         options.isChecked = authorizer.isEmpty ? !options.methods.isEmpty : authorizer == "CassandraAuthorizer"
         if options.isChecked, options.methods.isEmpty {
             throw ConfigurationError(
                 "CassandraAuthorizer requires clients to log in, so it cannot be used with AllowAllAuthenticator: set "
                     + "authenticator to PasswordAuthenticator.")
         }
-        if options.methods.contains(.certificate), text("client_encryption_options.require_client_auth") == "false" {
+        if options.methods.contains(.certificate), self[.clientEncryptionRequireClientAuth] == "false" {
             throw ConfigurationError(
                 "MutualTlsAuthenticator requires client certificates: set "
                     + "client_encryption_options.require_client_auth to true or optional.")
         }
-        options.limitsDatacenters = text("network_authorizer") != "AllowAllNetworkAuthorizer"
-        options.limitsNetworks = text("cidr_authorizer") != "AllowAllCIDRAuthorizer"
-        options.validity = duration("credentials_validity")
+        options.limitsDatacenters = self[.networkAuthorizer] != "AllowAllNetworkAuthorizer"
+        options.limitsNetworks = self[.cidrAuthorizer] != "AllowAllCIDRAuthorizer"
+        options.validity = self[.credentialsValidity]
         return options
     }
 }

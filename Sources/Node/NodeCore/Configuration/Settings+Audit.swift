@@ -3,49 +3,9 @@ extension Settings {
     package static let auditPrefix = "audit_logging_options."
 
     package static let audit: [Setting] = [
-        Setting(
-            name: "audit_logging_options.enabled", kind: .boolean, standard: "false",
-            meaning: "Whether audit logging is enabled."),
-        Setting(
-            name: "audit_logging_options.logger",
-            kind: .oneOf(["FileAuditLogger", "BinAuditLogger", "NodeLogAuditLogger", "NoOpAuditLogger"]),
-            standard: "FileAuditLogger",
-            meaning: "The destination: JSON lines files (under either name), the node's log, or none."),
-        Setting(
-            name: "audit_logging_options.audit_logs_dir", kind: .text, standard: "",
-            meaning: "The audit log directory; empty for audit in the data directory."),
-        Setting(
-            name: "audit_logging_options.included_keyspaces", kind: .text, standard: "",
-            meaning: "Comma-separated keyspaces to audit; empty for all."),
-        Setting(
-            name: "audit_logging_options.excluded_keyspaces", kind: .text,
-            standard: "system, system_schema, system_virtual_schema",
-            meaning: "Keyspaces to exclude from auditing."),
-        Setting(
-            name: "audit_logging_options.included_categories", kind: .text, standard: "",
-            meaning: "Categories to audit, such as DDL, DCL and AUTH; empty for all."),
-        Setting(
-            name: "audit_logging_options.excluded_categories", kind: .text, standard: "",
-            meaning: "Categories to exclude from auditing."),
-        Setting(
-            name: "audit_logging_options.included_users", kind: .text, standard: "",
-            meaning: "Users to audit; empty for all."),
-        Setting(
-            name: "audit_logging_options.excluded_users", kind: .text, standard: "",
-            meaning: "Users to exclude from auditing."),
-        Setting(
-            name: "audit_logging_options.roll_cycle", kind: .oneOf(["HOURLY", "DAILY", "MINUTELY"]),
-            standard: "HOURLY",
-            meaning: "How often the audit log rolls to a new file."),
-        Setting(
-            name: "audit_logging_options.block", kind: .boolean, standard: "true",
-            meaning: "Whether requests block when the audit queue is full; otherwise entries are dropped."),
-        Setting(
-            name: "audit_logging_options.max_queue_weight", kind: .byteCount, standard: "256MiB",
-            meaning: "The memory limit for queued entries."),
-        Setting(
-            name: "audit_logging_options.max_log_size", kind: .byteCount, standard: "16GiB",
-            meaning: "The total size of audit files above which the oldest are deleted."),
+        .auditEnabled, .auditLogger, .auditLogsDir, .auditIncludedKeyspaces, .auditExcludedKeyspaces,
+        .auditIncludedCategories, .auditExcludedCategories, .auditIncludedUsers, .auditExcludedUsers, .auditRollCycle,
+        .auditBlock, .auditMaxQueueWeight, .auditMaxLogSize,
     ]
 
     /// The audit settings that accept comma-separated lists.
@@ -66,4 +26,43 @@ extension Settings {
         default: return nil
         }
     }
+}
+
+extension Setting {
+    package static let auditEnabled: SettingKey<Bool> = .boolean(
+        "audit_logging_options.enabled", default: "false", meaning: "Whether audit logging is enabled.")
+    package static let auditLogger: SettingKey<String> = .oneOf(
+        "audit_logging_options.logger",
+        choices: ["FileAuditLogger", "BinAuditLogger", "NodeLogAuditLogger", "NoOpAuditLogger"],
+        default: "FileAuditLogger",
+        meaning: "The destination: JSON lines files (under either name), the node's log, or none.")
+    package static let auditLogsDir: SettingKey<String> = .text(
+        "audit_logging_options.audit_logs_dir", default: "",
+        meaning: "The audit log directory; empty for audit in the data directory.")
+    package static let auditIncludedKeyspaces: SettingKey<String> = .text(
+        "audit_logging_options.included_keyspaces", default: "",
+        meaning: "Comma-separated keyspaces to audit; empty for all.")
+    package static let auditExcludedKeyspaces: SettingKey<String> = .text(
+        "audit_logging_options.excluded_keyspaces", default: "system, system_schema, system_virtual_schema",
+        meaning: "Keyspaces to exclude from auditing.")
+    package static let auditIncludedCategories: SettingKey<String> = .text(
+        "audit_logging_options.included_categories", default: "",
+        meaning: "Categories to audit, such as DDL, DCL and AUTH; empty for all.")
+    package static let auditExcludedCategories: SettingKey<String> = .text(
+        "audit_logging_options.excluded_categories", default: "", meaning: "Categories to exclude from auditing.")
+    package static let auditIncludedUsers: SettingKey<String> = .text(
+        "audit_logging_options.included_users", default: "", meaning: "Users to audit; empty for all.")
+    package static let auditExcludedUsers: SettingKey<String> = .text(
+        "audit_logging_options.excluded_users", default: "", meaning: "Users to exclude from auditing.")
+    package static let auditRollCycle: SettingKey<String> = .oneOf(
+        "audit_logging_options.roll_cycle", choices: ["HOURLY", "DAILY", "MINUTELY"], default: "HOURLY",
+        meaning: "How often the audit log rolls to a new file.")
+    package static let auditBlock: SettingKey<Bool> = .boolean(
+        "audit_logging_options.block", default: "true",
+        meaning: "Whether requests block when the audit queue is full; otherwise entries are dropped.")
+    package static let auditMaxQueueWeight: SettingKey<Int> = .byteCount(
+        "audit_logging_options.max_queue_weight", default: "256MiB", meaning: "The memory limit for queued entries.")
+    package static let auditMaxLogSize: SettingKey<Int> = .byteCount(
+        "audit_logging_options.max_log_size", default: "16GiB",
+        meaning: "The total size of audit files above which the oldest are deleted.")
 }

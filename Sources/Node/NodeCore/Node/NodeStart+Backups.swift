@@ -8,10 +8,10 @@ extension NodeStart {
     ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
         var s3: [String: String] = [:]
-        for name in Settings.all.map(\.name) where name.hasPrefix(prefix) && !configuration.text(name).isEmpty {
-            s3[String(name.dropFirst(prefix.count))] = configuration.text(name)
+        for setting in Settings.s3 where !configuration.text(of: setting).isEmpty {
+            s3[String(setting.name.dropFirst(prefix.count))] = configuration.text(of: setting)
         }
-        let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration.text("backup_destinations"))
+        let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration[.backupDestinations])
         let service: BackupService = BackupService(
             BackupContext(
                 metadata: place.metadata, engine: engine, coordination: data.coordination,

@@ -37,8 +37,8 @@ extension NodeStart {
                 "Abandoned transactions cannot be resolved yet; each needs a quorum of all its partitions' replicas",
                 metadata: ["reason": "\(error)"])
         }
-        gossip.publish(.datacenter, configuration.text("data_center"))
-        gossip.publish(.rack, configuration.text("rack"))
+        gossip.publish(.datacenter, configuration[.dataCenter])
+        gossip.publish(.rack, configuration[.rack])
         gossip.publish(.releaseVersion, ServerVersions.release)
         gossip.publish(.formats, "\(configuration.formats)")
         gossip.publish(.martletRelease, Release.name)

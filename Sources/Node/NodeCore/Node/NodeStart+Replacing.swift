@@ -14,11 +14,11 @@ extension NodeStart {
 
     /// Returns a predicate for whether a new node may join without bootstrapping, as it may in a cluster without data.
     func mayJoinAtOnce(_ node: NodeID) throws(ConfigurationError) -> @Sendable (ClusterMetadata) -> Bool {
-        let name: String = configuration.text("node_name")
+        let name: String = configuration[.nodeName]
         guard name.utf8.count <= Member.maximumNameByteCount else {
             throw ConfigurationError("The setting node_name is limited to \(Member.maximumNameByteCount) bytes.")
         }
-        guard configuration.text("replace_address_first_boot").isEmpty else { return { _ in false } }
+        guard configuration[.replaceAddressFirstBoot].isEmpty else { return { _ in false } }
         return { present in
             !present.hasUserKeyspaces && present.changes.isEmpty && present.namesake(of: node, called: name) == nil
         }
@@ -28,9 +28,9 @@ extension NodeStart {
     func deadNode(
         _ known: ClusterMetadata, _ place: Place, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
-        let text: String = configuration.text("replace_address_first_boot")
+        let text: String = configuration[.replaceAddressFirstBoot]
         guard text.isEmpty else { return try await addressedNode(text, known, place) }
-        let name: String = configuration.text("node_name")
+        let name: String = configuration[.nodeName]
         guard let member = known.namesake(of: node, called: name) else { return nil }
         try check(member, called: name)
         log.notice(
@@ -55,7 +55,7 @@ extension NodeStart {
 
     /// Warns if `node_name` has no effect yet, or is not unique.
     func noteName(_ found: ClusterMetadata, _ node: NodeID) {
-        let name: String = configuration.text("node_name")
+        let name: String = configuration[.nodeName]
         if name.isEmpty { return }
         if found.formats < .nodeNames {
             log.warning(
@@ -69,7 +69,7 @@ extension NodeStart {
     }
 
     private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: Place) async throws -> Member {
-        let address: SocketAddress = try await NodeAddresses.resolve(text, configuration.integer("storage_port"), host)
+        let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
         let found: [Member] = known.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)
         }
@@ -91,10 +91,10 @@ extension NodeStart {
                 ? ". If it is gone, run nodetool abortbootstrap --node \(member.id) on another node" : ""
             throw ConfigurationError("Cannot replace \(text): it is \(member.state), not normal\(advice)")
         }
-        guard member.datacenter == configuration.text("data_center") else {
+        guard member.datacenter == configuration[.dataCenter] else {
             throw ConfigurationError(
                 "Cannot replace \(text): it is in datacenter \(member.datacenter), and this node is in "
-                    + configuration.text("data_center"))
+                    + configuration[.dataCenter])
         }
     }
 

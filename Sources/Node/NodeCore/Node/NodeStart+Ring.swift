@@ -56,7 +56,7 @@ extension NodeStart {
     ) -> NodeStreams {
         let metadata: MetadataLog = place.metadata
         let applied: AppliedEpoch = place.follower.applied
-        let datacenter: String = configuration.text("data_center")
+        let datacenter: String = configuration[.dataCenter]
         let truncation: TruncationCoordinator = data.coordination.truncation
         let settings: StreamSettings = configuration.streams
         let truncations: TruncationTimes? = data.coordination.parts.truncations
@@ -91,7 +91,7 @@ extension NodeStart {
         switch known.member(id)?.state {
         case nil:
             let replaced: Member? = try await deadNode(known, place, ring, for: id)
-            let streams: Bool = configuration.boolean("auto_bootstrap")
+            let streams: Bool = configuration[.autoBootstrap]
             // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
             if !streams || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
             let change: UUID = try await join(local, place, ring, known, replacing: replaced)
@@ -120,15 +120,15 @@ extension NodeStart {
             id: NodeID(local.hostID), internode: place.internode, native: place.native,
             datacenter: local.dataCenter, rack: local.rack, tokens: [], state: .joining,
             releaseVersion: ServerVersions.release,
-            name: known.formats >= .nodeNames ? configuration.text("node_name") : "")
+            name: known.formats >= .nodeNames ? configuration[.nodeName] : "")
         let seed: UInt64 = host.entropy.next()
         let count: Int = local.tokens.count
-        let isByName: Bool = configuration.text("replace_address_first_boot").isEmpty
+        let isByName: Bool = configuration[.replaceAddressFirstBoot].isEmpty
         log.info(
             "Joining the ring",
             metadata: ["replaced.host.id": "\(replaced.map { $0.id.description } ?? "none")"])
         return try await ring.join(
-            entry, replacing: replaced?.id, isWithoutData: !configuration.boolean("auto_bootstrap"),
+            entry, replacing: replaced?.id, isWithoutData: !configuration[.autoBootstrap],
             within: NodeStart.turnTimeout
         ) { before in
             if let replaced {

@@ -47,7 +47,7 @@ extension NodeStart {
         var options: StorageOptions = configuration.storage
         options.fileForm = SSTableForm(formats)
         options.writesRecords = formats >= .storageRecords
-        options.hasIncrementalBackups = configuration.boolean("incremental_backups")
+        options.hasIncrementalBackups = configuration[.incrementalBackups]
         options.truncationTimes = try await openTruncations().all
         // Losing the writes of a dropped table, traces or the repair history is harmless.
         let needed: Set<UUID> = Set(tables.map(\.id))

@@ -36,9 +36,9 @@ extension NodeStart {
 extension NodeConfiguration {
     package var views: ViewOptions {
         var options: ViewOptions = ViewOptions()
-        options.buildBytesPerSecond = rate("view_build_throughput")
-        options.checkBytesPerSecond = rate("view_check_throughput")
-        options.checkPeriod = boolean("continuous_repair") ? duration("continuous_repair_window") : nil
+        options.buildBytesPerSecond = self[.viewBuildThroughput]
+        options.checkBytesPerSecond = self[.viewCheckThroughput]
+        options.checkPeriod = self[.continuousRepair] ? self[.continuousRepairWindow] : nil
         return options
     }
 }

@@ -20,7 +20,7 @@ final class SeedDirectory: Sendable {
     /// - Throws: `ConfigurationError` if an entry is invalid.
     init(_ configuration: NodeConfiguration, _ host: Host, _ log: Logger) throws {
         self.entries = try NodeAddresses.seeds(
-            configuration.text("seeds"), standardPort: configuration.integer("storage_port"))
+            configuration[.seeds], standardPort: configuration[.storagePort])
         self.host = host
         self.log = log
     }

@@ -61,7 +61,7 @@ struct UpgradeWatch {
 }
 
 extension Node.Parts {
-    package var upgradeDelay: Duration { configuration.duration("upgrade_delay") }
+    package var upgradeDelay: Duration { configuration[.upgradeDelay] }
 
     /// Returns the cluster's upgrade status as this node sees it.
     package func standing(_ metadata: ClusterMetadata) async -> UpgradeStanding {

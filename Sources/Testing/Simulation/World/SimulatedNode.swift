@@ -59,7 +59,7 @@ package final class SimulatedNode: @unchecked Sendable {
         let configuration: NodeConfiguration = self.configuration
         let plain: Host = machine.host
         let network = UnreliableNetwork(
-            plain.network, internodePort: UInt16(clamping: configuration.integer("storage_port")), unreliability)
+            plain.network, internodePort: UInt16(clamping: configuration[.storagePort]), unreliability)
         let host = Host(
             time: plain.time, entropy: plain.entropy, disk: plain.disk, network: network,
             background: plain.background, loops: plain.loops, passwords: plain.passwords, objects: plain.objects)

@@ -1,11 +1,12 @@
 import CQL
 import DataModel
 import Driver
-import NodeCore
 import Query
 import SimulatedHost
 import Simulation
 import Testing
+
+@testable import NodeCore
 
 /// Guardrails that change while clients are connected. `Tests/Oracle/guardrails.cqltest` compares messages with Cassandra's.
 @Suite struct GuardrailTests {
@@ -274,11 +275,18 @@ import Testing
     }
 
     @Test func everyGuardrailHasItsSettings() {
-        var names: [String] = ["drop_compact_storage_enabled", "data_disk_usage_max_disk_size"]
-        names += ThresholdGuardrail.allCases.flatMap { [$0.warnSetting, $0.failSetting] }
-        names += FeatureGuardrail.allCases.map(\.enabledSetting) + FeatureGuardrail.allCases.compactMap(\.warnedSetting)
-        names += ValuesGuardrail.allCases.flatMap { $0.treatments.map($0.setting) }
-        names += RateLimits.Kind.allCases.flatMap { [$0.rawValue, $0.overridesSetting] }
-        #expect(names.sorted() == Settings.guardrails.map(\.name).sorted())
+        var keys: [Setting] = [.dropCompactStorageEnabled, .dataDiskUsageMaxDiskSize]
+        for guardrail in ThresholdGuardrail.allCases { keys += [guardrail.keys.warn, guardrail.keys.fail] }
+        for feature in FeatureGuardrail.allCases {
+            keys.append(feature.enabledKey)
+            if let key = feature.warnedKey { keys.append(key) }
+        }
+        for guardrail in ValuesGuardrail.allCases {
+            for treatment in guardrail.treatments {
+                if let key = guardrail.key(for: treatment) { keys.append(key) }
+            }
+        }
+        for kind in RateLimits.Kind.allCases { keys += [kind.keys.limit, kind.keys.overrides] }
+        #expect(keys.map(\.name).sorted() == Settings.guardrails.map(\.name).sorted())
     }
 }

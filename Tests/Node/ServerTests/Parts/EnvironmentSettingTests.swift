@@ -18,9 +18,9 @@ import Testing
             ["MARTLET_CLUSTER_NAME": "a = b", "MARTLET_CLIENT_ENCRYPTION_OPTIONS_ENABLED": "true", "MARTLET_RACK": ""],
             into: &configuration)
         #expect(notices.isEmpty)
-        #expect(configuration.text("cluster_name") == "a = b")
-        #expect(configuration.boolean("client_encryption_options.enabled"))
-        #expect(configuration.text("rack") == "rack1")
+        #expect(configuration[.clusterName] == "a = b")
+        #expect(configuration[.clientEncryptionEnabled])
+        #expect(configuration[.rack] == "rack1")
     }
 
     @Test func allWrongValuesAreToldWithTheirVariables() {
@@ -63,14 +63,14 @@ import Testing
         ]
         var configuration = NodeConfiguration()
         #expect(try take(variables, into: &configuration).isEmpty)
-        #expect(configuration.text("data_center") == "datacenter1")
+        #expect(configuration[.dataCenter] == "datacenter1")
         let notices: [String] = try take(
             variables.merging(["MARTLET_CASSANDRA_VARIABLES": "true"]) { $1 }, into: &configuration)
         #expect(notices.count == 2 && notices[0].hasPrefix("The environment variable MAX_HEAP_SIZE has no effect: "))
-        #expect(configuration.text("seeds") == "a,b")
-        #expect(configuration.text("data_center") == "east")
-        #expect(configuration.text("rack") == "r2")
-        #expect(configuration.text("broadcast_rpc_address") == "10.0.0.9")
+        #expect(configuration[.seeds] == "a,b")
+        #expect(configuration[.dataCenter] == "east")
+        #expect(configuration[.rack] == "r2")
+        #expect(configuration[.broadcastRPCAddress] == "10.0.0.9")
     }
 
     @Test(arguments: [("", "datacenter1"), ("SimpleSnitch", "datacenter1"), ("GossipingPropertyFileSnitch", "")])
@@ -79,7 +79,7 @@ import Testing
         _ = try take(
             ["MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_DC": "dc1", "CASSANDRA_ENDPOINT_SNITCH": snitch],
             into: &configuration)
-        #expect(configuration.text("data_center") == "dc1" && configuration.text("data_center_alias") == alias)
+        #expect(configuration[.dataCenter] == "dc1" && configuration[.dataCenterAlias] == alias)
     }
 
     @Test func unknownVariablesAreNamedWithoutTheirValues() throws {
@@ -100,7 +100,7 @@ import Testing
         var configuration = NodeConfiguration()
         let notices: [String] = try take(
             ["MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_CLUSTER_NAME": "'A'"], into: &configuration)
-        #expect(configuration.text("cluster_name") == "'A'")
+        #expect(configuration[.clusterName] == "'A'")
         #expect(notices.contains { $0.hasPrefix("The quotes in CASSANDRA_CLUSTER_NAME") })
     }
 }

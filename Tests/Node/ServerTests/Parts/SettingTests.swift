@@ -9,7 +9,7 @@ import Testing
     private func kept(_ name: String, _ text: String) throws -> String {
         var configuration = NodeConfiguration()
         try configuration.set(name, text)
-        return configuration.text(name)
+        return configuration.text(of: try #require(Settings.named(Settings.current(name))))
     }
 
     private func refusal(_ name: String, _ text: String = "x") -> String {
@@ -29,10 +29,30 @@ import Testing
         #expect(refusal("memtable_cleanup_threshold", "1.5").contains("a percentage from 1 to 100"))
     }
 
+    @Test func keysReadValuesInTheirOwnTypeAndUnit() throws {
+        var configuration = NodeConfiguration()
+        try configuration.set("audit_logging_options.max_queue_weight", "4096")
+        #expect(configuration[.auditMaxQueueWeight] == 4_096)
+        #expect(configuration[.storagePort] == 7_000)
+        #expect(configuration[.fileCacheSize] == 67_108_864)
+        #expect(configuration[.repairThroughput] == 16_777_216)
+        #expect(configuration[.casContentionTimeout] == Duration.milliseconds(1_800))
+    }
+
+    @Test func disabledThresholdsAreNil() throws {
+        var configuration = NodeConfiguration()
+        try configuration.set("tables_warn_threshold", "0")
+        #expect(configuration[.tablesWarnThreshold] == 0)
+        #expect(configuration[.tablesFailThreshold] == nil)
+        #expect(configuration[.collectionSizeFailThreshold] == nil)
+        #expect(configuration[.maximumTimestampWarnThreshold] == nil)
+        #expect(configuration[.maximumTimestampFailThreshold] == 86_400_000_000)
+    }
+
     @Test func listsAreTakenWholeOrRefused() throws {
         var configuration = NodeConfiguration()
         try configuration.set("seeds", list: ["10.0.0.1", "10.0.0.2:7001"])
-        #expect(configuration.text("seeds") == "10.0.0.1,10.0.0.2:7001")
+        #expect(configuration[.seeds] == "10.0.0.1,10.0.0.2:7001")
         try configuration.set("data_file_directories", list: ["/a"])
         #expect(
             throws: ConfigurationError("The setting data_file_directories takes one value, and the file has 2: /a, /b.")
