@@ -256,7 +256,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             if isCaller, !header.isResponse { return .unexpectedRequest }
             let end: Int = offset &+ header.messageByteCount
             let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
-            if header.epoch > shard.turnEpoch { shard.saw(header.epoch, of: link.peer) }
+            if header.epoch > shard.turn.epoch { shard.saw(header.epoch, of: link.peer) }
             latestClock = max(latestClock, header.clock)
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }

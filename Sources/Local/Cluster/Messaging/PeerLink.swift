@@ -214,8 +214,8 @@ public final class PeerLink: @unchecked Sendable {
         }
         messageStart = output.count
         let header = MessageHeader(
-            verbNumber: verbNumber, flags: flags, id: id, epoch: placement == 0 ? shard.turnEpoch : placement,
-            clock: shard.turnClock, timeoutMilliseconds: timeoutMilliseconds)
+            verbNumber: verbNumber, flags: flags, id: id, epoch: placement == 0 ? shard.turn.epoch : placement,
+            clock: shard.turn.clock, timeoutMilliseconds: timeoutMilliseconds)
         header.begin(in: &output)
     }
 

@@ -89,7 +89,7 @@ extension ShardMessages {
     ) {
         let sent: Int32 = requests.link(of: header.id)
         // Only the node that the request was sent to may respond.
-        guard sent >= 0, sent == index || link(at: sent)?.peer == node, let taken = requests.take(header.id) else {
+        guard sent >= 0, sent == index || links[sent]?.peer == node, let taken = requests.take(header.id) else {
             counter.counts.lateAnswers &+= 1
             return
         }
@@ -153,7 +153,7 @@ extension ShardMessages {
     }
 
     private func beginReply(_ place: ReplyPlace, _ flags: UInt8) -> PeerLink? {
-        guard place.isWanted, let link = link(at: place.link), link.serial == place.serial else { return nil }
+        guard place.isWanted, let link = links[place.link], link.serial == place.serial else { return nil }
         guard now < place.deadlineNanoseconds else {
             link.traffic.counts.expiredOutgoing &+= 1
             return nil

@@ -46,7 +46,7 @@ extension ShardMessages {
     private func post(_ verb: Verb?, _ sender: NodeID, _ place: ReplyPlace, _ body: RawSpan, to index: Int) {
         // `siblings` is empty once the node stops.
         guard index < siblings.count else { return }
-        let parcel: LoopParcel = (index < parcels.count ? parcels[index] : nil) ?? openParcel(for: index)
+        let parcel: LoopParcel = outbox[index] ?? openParcel(for: index)
         let start: Int = parcel.bodies.count
         parcel.bodies.write(body)
         parcel.entries.append(
@@ -55,19 +55,15 @@ extension ShardMessages {
 
     @inline(never)
     private func openParcel(for index: Int) -> LoopParcel {
-        let parcel: LoopParcel = spareParcels.popLast() ?? LoopParcel()
+        let parcel: LoopParcel = outbox.openBatch(for: index)
         parcel.target = siblings[index]
-        while parcels.count <= index { parcels.append(nil) }
-        parcels[index] = parcel
-        hasParcels = true
         scheduleFlush()
         return parcel
     }
 
     func sendParcels() {
-        hasParcels = false
-        for index in parcels.indices {
-            guard let parcel = parcels[index].take() else { continue }
+        for index in outbox.beginSending() {
+            guard let parcel = outbox.dequeue(for: index) else { continue }
             parcel.target?.loop.execute { parcel.target.take()?.unpack(parcel) }
         }
     }
@@ -83,9 +79,7 @@ extension ShardMessages {
             }
             if index >= 0 { deliver(parcel.entries[index], bodies.extracting(parcel.entries[index].body)) }
         }
-        parcel.entries.removeAll(keepingCapacity: parcel.entries.capacity <= 1_024)
-        parcel.bodies.removeAll(keepingAtMost: LoopParcel.kept.byteCount)
-        if spareParcels.count < LoopParcel.kept.count { spareParcels.append(parcel) }
+        outbox.recycle(parcel)
     }
 
     private func deliver(_ entry: LoopParcel.Entry, _ body: RawSpan) {

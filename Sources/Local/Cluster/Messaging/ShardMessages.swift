@@ -12,18 +12,9 @@ public final class ShardMessages: @unchecked Sendable {
     let requests: RequestTable
     /// The instances of all loops, by loop index.
     var siblings: [ShardMessages] = []
-    /// The batches that this iteration has collected for other loops (`ShardMessages+Siblings`).
-    var parcels: [LoopParcel?] = []
-    var hasParcels = false
-    var spareParcels: [LoopParcel] = []
+    var outbox = CrossShardOutbox()
 
-    /// Links by index. Links to nodes are also in `linksByNode`, one per lane.
-    private var links: ContiguousArray<PeerLink?> = []
-    private var freeLinks: [Int32] = []
-    private var nextSerial: UInt32 = 1
-    private var linksByNode: [NodeID: ContiguousArray<PeerLink>] = [:]
-    private var accepted: [ObjectIdentifier: PeerConnection] = [:]
-    private var counters: [TrafficKey: TrafficCounter] = [:]
+    private(set) var links = LinkTable()
     private(set) var directory = PeerDirectory([])
     private var handlers: ContiguousArray<(any RequestHandler)?> = ContiguousArray(repeating: nil, count: 256)
 
@@ -36,18 +27,11 @@ public final class ShardMessages: @unchecked Sendable {
     /// The bytes of requests that are in asynchronous handlers.
     private var handledByteCount = 0
 
-    private var dirty: ContiguousArray<PeerLink> = []
-    private var flushing: ContiguousArray<PeerLink> = []
-    private var isFlushScheduled = false
-    private var isFlushing = false
-    private var isReading = false
+    private var flushQueue = FlushQueue()
+    private(set) var turn = TurnReadings()
+    private var deadlineTimer = DeadlineTimer()
     private(set) var isStopped = false
 
-    /// Clock readings, cached for one loop iteration.
-    private var hasTurn = false
-    private var turnNanoseconds: UInt64 = 0
-    private(set) var turnClock: Int64 = 0
-    private(set) var turnEpoch: UInt64 = 0
     /// Requests that were routed by a placement older than this epoch are rejected.
     public internal(set) var requiredEpoch: UInt64 = 0
     /// Requests that were routed by a placement newer than this epoch may have to wait (`ShardMessages+Lag`).
@@ -55,16 +39,11 @@ public final class ShardMessages: @unchecked Sendable {
     var applied: AppliedEpoch?
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
-    /// The latest peer epoch that was reported to the node, and when.
-    private var toldEpoch: UInt64 = 0
-    private var toldEpochNanoseconds: UInt64 = 0
+    private var epochReports = EpochReportLimiter()
 
     /// The nodes that have not responded recently (`ShardMessages+Silence`).
     var silentNodes: [NodeID] = []
     var silenceTimer: (any LoopTimer)?
-
-    private var timer: (any LoopTimer)?
-    private var timerNanoseconds: UInt64 = .max
 
     init(_ context: MessageContext, on loop: any Loop) {
         self.context = context
@@ -84,7 +63,7 @@ public final class ShardMessages: @unchecked Sendable {
     /// Returns the link to a node. It stays the same for the life of the process, so callers may keep it.
     public func link(to node: NodeID, lane: Lane) -> PeerLink {
         loop.mustBeCurrent()
-        if let known = linksByNode[node] { return known[Int(lane.rawValue)] }
+        if let known = links.byNode[node] { return known[Int(lane.rawValue)] }
         let isLocal: Bool = node == context.identity.node
         let address: SocketAddress? = directory.places[node]?.address
         var made: ContiguousArray<PeerLink> = []
@@ -93,7 +72,7 @@ public final class ShardMessages: @unchecked Sendable {
             link.state = isStopped ? .closed : isLocal ? .open : .idle
             made.append(link)
         }
-        linksByNode[node] = made
+        links.assign(made, to: node)
         return made[Int(lane.rawValue)]
     }
 
@@ -122,19 +101,13 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     private func insert(_ role: PeerLink.Role, peer: NodeID, lane: Lane, address: SocketAddress?) -> PeerLink {
-        let index: Int32 = freeLinks.popLast() ?? Int32(truncatingIfNeeded: links.count)
-        let link = PeerLink(
-            self, role, peer: peer, lane: lane, address: address, index: index, serial: nextSerial)
-        nextSerial &+= 1
-        if Int(index) < links.count { links[Int(index)] = link } else { links.append(link) }
+        let (index, serial): (Int32, UInt32) = links.reserve()
+        let link = PeerLink(self, role, peer: peer, lane: lane, address: address, index: index, serial: serial)
+        links.insert(link)
         return link
     }
 
-    func remove(_ link: PeerLink) {
-        guard self.link(at: link.index) === link else { return }
-        links[Int(link.index)] = nil
-        freeLinks.append(link.index)
-    }
+    func remove(_ link: PeerLink) { links.remove(link) }
 
     func decideCompression(_ link: PeerLink) {
         let place: PeerDirectory.Place? = directory.places[link.peer]
@@ -146,13 +119,13 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     func forgetFailures(of node: NodeID) {
-        for link in linksByNode[node] ?? [] { link.forgetFailures() }
+        for link in links.byNode[node] ?? [] { link.forgetFailures() }
     }
 
     /// Applies a new member table. Closes the connections to nodes that have moved or left.
     func apply(_ directory: PeerDirectory) {
         self.directory = directory
-        for link in links {
+        for link in links.byIndex {
             guard let link else { continue }
             decideCompression(link)
             guard link.role == .outgoing else { continue }
@@ -166,7 +139,7 @@ public final class ShardMessages: @unchecked Sendable {
 
     /// Closes all connections to a node.
     func disconnect(_ node: NodeID) {
-        for link in links {
+        for link in links.byIndex {
             guard let link, link.peer == node, link.role != .local, link.state != .idle else { continue }
             link.close(.unreachable(node))
         }
@@ -174,12 +147,10 @@ public final class ShardMessages: @unchecked Sendable {
 
     func stop() {
         isStopped = true
-        timer?.cancel()
+        deadlineTimer.cancel()
         silenceTimer?.cancel()
-        for link in links { link?.close(.closed) }
-        for connection in accepted.values { connection.close() }
-        accepted.removeAll()
-        linksByNode.removeAll()
+        for link in links.byIndex { link?.close(.closed) }
+        for connection in links.accepted.values { connection.close() }
         links.removeAll()
         siblings.removeAll()
         for index in handlers.indices { handlers[index] = nil }
@@ -188,14 +159,10 @@ public final class ShardMessages: @unchecked Sendable {
     // MARK: Accepting
 
     func admit(_ connection: PeerConnection) -> Bool {
-        guard !isStopped, accepted.count < context.settings.acceptedCount else { return false }
-        accepted[ObjectIdentifier(connection)] = connection
-        return true
+        !isStopped && links.accept(connection, limit: context.settings.acceptedCount)
     }
 
-    func forget(_ connection: PeerConnection) {
-        accepted[ObjectIdentifier(connection)] = nil
-    }
+    func forget(_ connection: PeerConnection) { links.remove(connection) }
 
     func hello(to link: PeerLink) -> Hello {
         identity(for: link).hello(to: link.peer, lane: link.lane, epoch: context.epoch.load(ordering: .relaxed))
@@ -219,45 +186,43 @@ public final class ShardMessages: @unchecked Sendable {
 
     /// Monotonic nanoseconds, as of the first reading in this loop iteration.
     public var now: UInt64 {
-        if !hasTurn { beginTurn() }
-        return turnNanoseconds
+        if !turn.isCurrent { beginTurn() }
+        return turn.nanoseconds
     }
 
     private func beginTurn() {
-        hasTurn = true
-        turnNanoseconds = context.host.time.monotonicNanoseconds
-        turnClock = context.callbacks.clock()
-        turnEpoch = context.epoch.load(ordering: .relaxed)
+        turn.begin(
+            nanoseconds: context.host.time.monotonicNanoseconds, clock: context.callbacks.clock(),
+            epoch: context.epoch.load(ordering: .relaxed))
         scheduleFlush()
     }
 
     func beginReading() {
-        isReading = true
+        flushQueue.isReading = true
         beginTurn()
     }
 
     func endReading() {
-        isReading = false
+        flushQueue.isReading = false
         flush()
     }
 
     /// Called when a connection closes during a read, in which case `endReading` is never called.
     func readingStopped() {
-        guard isReading else { return }
-        isReading = false
+        guard flushQueue.isReading else { return }
+        flushQueue.isReading = false
         scheduleFlush()
     }
 
     func markDirty(_ link: PeerLink) {
-        dirty.append(link)
+        flushQueue.append(link)
         scheduleFlush()
     }
 
     func scheduleFlush() {
-        guard !isReading, !isFlushScheduled else { return }
-        isFlushScheduled = true
+        guard flushQueue.schedule() else { return }
         loop.execute { [self] in
-            isFlushScheduled = false
+            flushQueue.scheduledFlushFired()
             flush()
         }
     }
@@ -265,16 +230,13 @@ public final class ShardMessages: @unchecked Sendable {
     /// Sends what has been written since the last flush. Runs automatically at the end of each loop iteration.
     public func flush() {
         loop.mustBeCurrent()
-        guard !isFlushing else { return }
-        isFlushing = true
-        swap(&dirty, &flushing)
-        for link in flushing { link.flush() }
-        flushing.removeAll(keepingCapacity: true)
-        if hasParcels { sendParcels() }
-        isFlushing = false
-        hasTurn = false
+        guard flushQueue.beginFlush() else { return }
+        for link in flushQueue.flushing { link.flush() }
+        if outbox.hasBatches { sendParcels() }
+        flushQueue.endFlush()
+        turn.end()
         // Messages that local delivery has produced are sent in the next iteration.
-        if !dirty.isEmpty { scheduleFlush() }
+        if !flushQueue.dirty.isEmpty { scheduleFlush() }
     }
 
     // MARK: Deadlines
@@ -283,29 +245,28 @@ public final class ShardMessages: @unchecked Sendable {
     func awaitDeadline(_ deadline: UInt64) {
         loop.mustBeCurrent()
         let due: UInt64 = RequestTable.tick(of: deadline) << RequestTable.tickShift
-        if due < timerNanoseconds { setTimer(due) }
+        if due < deadlineTimer.dueNanoseconds { setTimer(due) }
     }
 
     private func setTimer(_ nanoseconds: UInt64) {
-        timer?.cancel()
-        timerNanoseconds = nanoseconds
+        deadlineTimer.cancel()
         let delay: UInt64 = nanoseconds > now ? nanoseconds - now : 0
         // No weak reference: an object that has ever had one is permanently slower to retain and release.
-        timer = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in timerFired() }
+        let timer: any LoopTimer = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in timerFired() }
+        deadlineTimer.set(timer, due: nanoseconds)
     }
 
     private func timerFired() {
-        timer = nil
-        timerNanoseconds = .max
+        deadlineTimer.fired()
         guard !isStopped else { return }
         beginTurn()
-        while let taken = requests.takeExpired(now: turnNanoseconds) {
-            guard let link = links[Int(taken.link)] else { continue }
+        while let taken = requests.takeExpired(now: turn.nanoseconds) {
+            guard let link = links.byIndex[Int(taken.link)] else { continue }
             link.traffic.counts.timedOutRequests &+= 1
-            link.requestExpired(at: turnNanoseconds)
+            link.requestExpired(at: turn.nanoseconds)
             taken.receiver.failed(taken.tag, from: link.peer, .timedOut(link.peer))
         }
-        if let next = requests.nextDeadlineNanoseconds, next < timerNanoseconds {
+        if let next = requests.nextDeadlineNanoseconds, next < deadlineTimer.dueNanoseconds {
             setTimer(next)
         }
     }
@@ -333,47 +294,18 @@ public final class ShardMessages: @unchecked Sendable {
 
     func handler(of number: UInt8) -> (any RequestHandler)? { handlers[Int(number)] }
 
-    func link(at index: Int32) -> PeerLink? {
-        index >= 0 && Int(index) < links.count ? links[Int(index)] : nil
-    }
-
-    /// Returns the counters for a peer and lane. Unknown peers beyond `counterCount` share one set.
     func traffic(of node: NodeID, _ lane: Lane) -> TrafficCounter {
-        let isKnown: Bool = counters.count < ShardMessages.counterCount || directory.places[node] != nil
-        let key = TrafficKey(node: isKnown ? node : .none, lane: lane)
-        if let counter = counters[key] { return counter }
-        let counter = TrafficCounter(node: key.node, lane: lane)
-        counters[key] = counter
-        return counter
+        links.counter(of: node, lane, isMember: knows(node))
     }
 
-    private static let counterCount = 3_072
+    var traffic: [PeerTraffic] { links.traffic(with: requests) }
 
-    var traffic: [PeerTraffic] {
-        var found: [TrafficKey: PeerTraffic] = [:]
-        for (key, counter) in counters {
-            found[key] = PeerTraffic(node: key.node, lane: key.lane)
-            found[key]?.counts = counter.counts
-        }
-        for link in links {
-            guard let link else { continue }
-            let key = TrafficKey(node: link.traffic.node, lane: link.lane)
-            found[key]?.outstandingRequests += requests.count(of: link.index)
-            found[key]?.pendingBytes += link.output.count + (link.wire?.connection?.unsentByteCount ?? 0)
-            found[key]?.openConnections += link.wire == nil ? 0 : 1
-        }
-        return Array(found.values)
-    }
-
-    /// Reports that a peer has a later epoch. The same epoch is reported at most once a second.
+    /// Reports that a peer has a later epoch.
     package func saw(_ epoch: UInt64, of node: NodeID) {
-        guard epoch > turnEpoch else { return }
+        guard epoch > turn.epoch else { return }
         // The epochs of another cluster say nothing about this one.
         if knows(node) { context.memberIsAhead.function?(epoch) }
-        guard epoch > toldEpoch || now &- toldEpochNanoseconds >= 1_000_000_000 else { return }
-        toldEpoch = epoch
-        toldEpochNanoseconds = now
-        context.callbacks.epochSeen(node, epoch)
+        if epochReports.admits(epoch, at: now) { context.callbacks.epochSeen(node, epoch) }
     }
 
     /// Reserves capacity in the asynchronous handlers. Returns false if the limit would be exceeded.
