@@ -332,7 +332,8 @@ let testTargets: [Target] = [
         "ServerTests",
         imports: [
             "NodeCore", "AdminService", "Administration", "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
-            "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
+            "NativeTransport", "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel",
+            "Primitives", logging,
         ]),
     tests(
         "EndToEndTests",

@@ -111,7 +111,7 @@ private final class ForwardedTrip: @unchecked Sendable {
     init(_ session: Session, to executor: ShardExecutor) {
         self.session = session
         self.executor = executor
-        self.patienceNanoseconds = session.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
+        self.patienceNanoseconds = session.inFlight.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
     }
 
     /// Reads that do not fit into the shard's time slice are returned unexecuted, since only the session knows whether
@@ -154,34 +154,28 @@ extension Session {
         forwarded.body.write(request.body)
         forwarded.request = request
         forwarded.request.body = forwarded.body.unsafeBytes
-        while outgoing.count <= shard { outgoing.append([]) }
-        outgoing[shard].append(forwarded)
-        hasOutgoing = true
-        begin(request.body.count)
-        if isFull { pauseIfFull() }
+        outgoing.append(forwarded, for: shard)
+        inFlight.begin(byteCount: request.body.count)
+        if inFlight.isFull { pauseIfFull() }
     }
 
     func sendOutgoing() {
-        hasOutgoing = false
-        for shard in outgoing.indices where !outgoing[shard].isEmpty {
-            let (trip, requests) = (ForwardedTrip(self, to: executor.group.executors[shard]), outgoing[shard])
-            outgoing[shard] = []
-            outgoing[shard].reserveCapacity(min(requests.count, 64))
+        for shard in outgoing.beginSending() {
+            guard let requests = outgoing.dequeue(for: shard) else { continue }
+            let trip = ForwardedTrip(self, to: executor.group.executors[shard])
             if shard == executor.index { trip.run(requests) } else { trip.executor.loop.execute { trip.run(requests) } }
         }
     }
 
     /// Requeues deferred reads. They are sent again once the pending responses have mostly been sent.
     fileprivate func keep(_ requests: [ForwardedRequest], for shard: Int) {
-        guard !isClosed else { return }
-        outgoing[shard] += requests
-        hasOutgoing = true
+        if !isClosed { outgoing.requeue(requests, for: shard) }
     }
 
     /// Responds to the requests that a shard has returned.
     fileprivate func take(_ requests: [ForwardedRequest]) {
         for forwarded in requests {
-            end(forwarded.body.count)
+            inFlight.end(byteCount: forwarded.body.count)
             if !isClosed { answer(forwarded) }
             forwarded.statement = nil
             forwarded.body.removeAll(keepingAtMost: ForwardedRequest.kept.byteCount)

@@ -20,14 +20,14 @@ struct RequestRun {
         let session: Session
         let address: SocketAddress?
         var keyspace: String? { session.keyspace }
-        var login: Login? { session.login }
+        var login: Login? { session.loginState.login }
 
         /// An open session follows rule changes automatically. A closed one must be checked here.
         func confirmLogin() throws(CQLError) {
-            if session.hasLostLogin { throw Actor.anonymous }
-            guard session.isClosed, let earlier = session.login else { return }
+            if session.loginState.isRevoked { throw Actor.anonymous }
+            guard session.isClosed, let earlier = session.loginState.login else { return }
             guard let address else { throw Actor.anonymous }
-            session.login = try session.renewed(earlier, from: address)
+            session.loginState.renew(try session.renewed(earlier, from: address))
         }
     }
 

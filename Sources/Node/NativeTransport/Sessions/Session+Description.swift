@@ -18,10 +18,11 @@ extension Session {
     func description(_ address: SocketAddress) -> ClientDescription {
         let encryption: String? = connection?.encryptionProtocol
         return ClientDescription(
-            endpoint: NodeAddresses.endpoint(address), hostname: nil, username: login?.actor.role ?? "anonymous",
-            connectionStage: isReady ? "ready" : isStarted ? "authenticating" : "establishing",
+            endpoint: NodeAddresses.endpoint(address), hostname: nil,
+            username: loginState.login?.actor.role ?? "anonymous",
+            connectionStage: loginState.isReady ? "ready" : loginState.isStarted ? "authenticating" : "establishing",
             protocolVersion: Int32(version.rawValue),
-            options: startup.options, requestCount: requestCount, isEncrypted: encryption != nil,
+            options: loginState.startup.options, requestCount: requestCount, isEncrypted: encryption != nil,
             encryptionProtocol: encryption, cipherSuite: nil, keyspace: keyspace)
     }
 }

@@ -23,10 +23,10 @@ extension Session {
     func scheduleFlush() {
         guard !isReading else { return }
         if output.count > SessionLimits.gatheredByteCount { flush() }
-        guard !isFlushScheduled, connection != nil else { return }
-        isFlushScheduled = true
+        guard flushState == .idle, connection != nil else { return }
+        flushState = .scheduled
         executor.loop.execute { [self] in
-            (isFlushScheduled, hasSyncedAnswers) = (false, false)
+            flushState = .idle
             flush()
             noteActivity()
             pauseIfFull()
@@ -36,48 +36,28 @@ extension Session {
 
     /// Resumes reading, or closes the connection if the client sends no more and has all its responses.
     func goOn() {
-        if hasOutgoing, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
-        if isLeaving, inFlightCount == 0 {
-            close()
-        } else if isPaused {
-            // Unconsumed bytes are delivered again first.
-            resumeIfPossible()
-        } else if hasInputEnded, inFlightCount == 0, !hasLeftBytes {
-            close()
+        if outgoing.hasRequests, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
+        switch flow.nextAction(inFlightCount: inFlight.count) {
+        case .wait: break
+        case .resume: resumeIfPossible()
+        case .close: close()
         }
     }
 
     /// The client has half-closed the connection. It may still expect its responses, as `nc -N` does.
     package func inputEnded() -> Bool {
-        hasInputEnded = true
-        return isPaused || hasLeftBytes || inFlightCount > 0 || !output.isEmpty || connection?.unsentByteCount ?? 0 > 0
-    }
-
-    func begin(_ byteCount: Int) {
-        inFlightCount += 1
-        load?.add(byteCount)
-    }
-
-    func end(_ byteCount: Int) {
-        inFlightCount -= 1
-        load?.add(-byteCount)
+        flow.inputEnded()
+        return flow.isPaused || flow.hasUnconsumedBytes || inFlight.count > 0 || !output.isEmpty
+            || connection?.unsentByteCount ?? 0 > 0
     }
 
     // MARK: Backpressure
 
-    /// Whether the connection, its address or the node has reached its in-flight limit.
-    var isFull: Bool {
-        inFlightCount > SessionLimits.streamLimit || load?.isFull ?? false
-    }
-
-    /// Whether to apply backpressure. A client may ask for overload errors instead.
-    private var mustWait: Bool { isFull && !throwsOnOverload }
-
     /// Stops reading from a client that sends faster than it is served, or does not read its responses.
     func pauseIfFull() {
-        guard !isPaused, !isClosed, let connection else { return }
-        guard mustWait || connection.unsentByteCount > limits.unsentByteCount else { return }
-        isPaused = true
+        guard !flow.isPaused, !isClosed, let connection else { return }
+        guard inFlight.mustWait || connection.unsentByteCount > limits.unsentByteCount else { return }
+        flow.pause()
         connection.pauseReading()
         scheduleRetry()
     }
@@ -85,51 +65,49 @@ extension Session {
     /// Defers the rest of the client's input until other work on the loop has run.
     @inline(never)
     func yield() {
-        (isPaused, isYielding) = (true, true)
+        flow.beginYield()
         connection?.pauseReading()
         executor.loop.execute { [self] in
-            isYielding = false
+            flow.endYield()
             goOn()
         }
     }
 
     /// Permanently stops reading from the client, because the node is stopping.
     func pauseForGood() {
-        isEnding = true
-        guard !isPaused, !isClosed, let connection else { return }
-        isPaused = true
+        flow.stopReading()
+        guard !flow.isPaused, !isClosed, let connection else { return }
+        flow.pause()
         connection.pauseReading()
     }
 
     /// Permanently stops reading from the client, and closes the connection once all responses are sent.
     func leave() {
-        isLeaving = true
+        flow.beginDraining()
         pauseForGood()
         scheduleFlush()
     }
 
     /// Resumes reading if there is capacity again. Must not be called while input is being processed.
     func resumeIfPossible() {
-        guard isPaused, !isYielding, !isEnding, !isClosed, let connection else { return }
-        let isStillFull: Bool = !throwsOnOverload && load?.isStillFull ?? false
-        guard !mustWait, !isStillFull, connection.unsentByteCount <= limits.unsentByteCount else {
+        guard flow.mayResume, !isClosed, let connection else { return }
+        guard !inFlight.mustKeepWaiting, connection.unsentByteCount <= limits.unsentByteCount else {
             return scheduleRetry()
         }
-        isPaused = false
+        flow.resume()
         workThroughHeld()
         // The messages buffered in the splitter may have used up the capacity again.
-        if !isPaused { connection.resumeReading() }
+        if !flow.isPaused { connection.resumeReading() }
     }
 
     /// The capacity may be used by another connection, which does not notify this one when it is freed. So poll, unless
     /// an event on this connection will trigger a check anyway.
     private func scheduleRetry() {
-        guard !isRetryScheduled, !isEnding, inFlightCount == 0, let connection,
-            connection.unsentByteCount <= limits.unsentByteCount
+        guard inFlight.count == 0, let connection, connection.unsentByteCount <= limits.unsentByteCount,
+            flow.scheduleRetry()
         else { return }
-        isRetryScheduled = true
         _ = connection.loop.schedule(after: SessionLimits.retryInterval) { [self] in
-            isRetryScheduled = false
+            flow.retryFired()
             resumeIfPossible()
         }
     }
@@ -137,23 +115,22 @@ extension Session {
     // MARK: Idleness
 
     func noteActivity() {
-        if mayBeTooIdle { lastActiveNanoseconds = executor.host.time.monotonicNanoseconds }
+        if timers.hasIdleTimeout { timers.noteActivity(at: executor.host.time.monotonicNanoseconds) }
     }
 
     /// Closes the connection after `idleTimeout` without traffic in either direction.
     func watchIdleness() {
-        guard mayBeTooIdle else { return }
+        guard timers.hasIdleTimeout else { return }
         noteActivity()
         waitForIdleness(limits.idleTimeout)
     }
 
     private func waitForIdleness(_ duration: Duration) {
-        idleTimer = connection?.loop.schedule(after: duration) { [self] in
+        timers.idle = connection?.loop.schedule(after: duration) { [self] in
             guard !isClosed else { return }
-            let now: UInt64 = executor.host.time.monotonicNanoseconds
-            let silent = Duration.nanoseconds(Int64(clamping: now &- lastActiveNanoseconds))
+            let silent: Duration = timers.idleDuration(at: executor.host.time.monotonicNanoseconds)
             // A client that waits for a response is never idle, unless responses are stalled because it does not read.
-            if inFlightCount > 0, !hasOutgoing { return waitForIdleness(limits.idleTimeout) }
+            if inFlight.count > 0, !outgoing.hasRequests { return waitForIdleness(limits.idleTimeout) }
             if silent < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - silent) }
             sessions.log.debug("Closing an idle connection")
             close()

@@ -15,7 +15,7 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(never)
     func expectRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
         var ahead = RequestsAhead(splitter.envelopes(behind: used, in: bytes), version: version)
-        if isReady { executor.expect(&ahead) }
+        if loginState.isReady { executor.expect(&ahead) }
         return used &+ ahead.offset
     }
 
@@ -40,7 +40,7 @@ extension Session: DurabilityWaiter, FastObserver {
     private func runWithPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) throws -> Bool {
         guard let body = keepPayload(header, whole) else { return false }
         var isTaken = false
-        defer { if !isTaken { takePayload(header.stream) } }
+        defer { if !isTaken { payloads.remove(for: header.stream) } }
         isTaken = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
         return isTaken
     }
@@ -70,7 +70,9 @@ extension Session: DurabilityWaiter, FastObserver {
     private func query(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
         let span = unsafe RawSpan(_unsafeBytes: body)
         // Do not overtake queued requests: the statements of a script must start in order.
-        guard unbegunCount == 0, let decoded = try? QueryRequest(decoding: span, version: version) else { return false }
+        guard inFlight.unstartedCount == 0, let decoded = try? QueryRequest(decoding: span, version: version) else {
+            return false
+        }
         var keyspace: String? = self.keyspace
         if decoded.parameters.keyspace.hasBytes {
             guard let named = try? span.text(of: decoded.parameters.keyspace) else { return false }
@@ -90,9 +92,9 @@ extension Session: DurabilityWaiter, FastObserver {
 
     private func run(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         // The general path reports missing permissions and overload.
-        if let login, !login.permits(statement.prepared) { return false }
-        if throwsOnOverload, isFull { return false }
-        if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || login != nil { return false }
+        if let login = loginState.login, !login.permits(statement.prepared) { return false }
+        if inFlight.mustShed { return false }
+        if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || loginState.login != nil { return false }
         return executor.isGuarded ? runGuarded(statement, request) : carryOut(statement, request)
     }
 
@@ -100,7 +102,7 @@ extension Session: DurabilityWaiter, FastObserver {
     private func runGuarded(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         let tag: WriteTag = WriteTag(bits: request.tag)
         do throws(CQLError) {
-            guard try executor.admit(statement, request, login) else { return false }
+            guard try executor.admit(statement, request, loginState.login) else { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
         if !carryOut(statement, request) { runCold(tag, request.body) }
         return true
@@ -110,19 +112,19 @@ extension Session: DurabilityWaiter, FastObserver {
     private func carryOut(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         let tag = WriteTag(bits: request.tag)
         // Count it as in flight first: a replicated write may complete within the call.
-        inFlightCount &+= 1
+        inFlight.begin()
         let outcome: FastOutcome
         do {
             outcome =
                 statement.isRead
                 ? try read(statement, request) : try executor.writeFast(statement, request, observer: self)
         } catch {
-            inFlightCount &-= 1
+            inFlight.end()
             return refuse(tag, StorageFailure.cqlError(error), statement.isRead ? .read : .write)
         }
         switch outcome {
         case .pending:
-            if !statement.isRead, isFull { pauseIfFull() }
+            if !statement.isRead, inFlight.isFull { pauseIfFull() }
             return true
         case .replied: noteAnswer(.read, tag)
         case .written(let position):
@@ -134,10 +136,10 @@ extension Session: DurabilityWaiter, FastObserver {
             forward(statement, request, to: shard)
         case .noRoom: forward(statement, request, to: executor.index)
         case .notFast:
-            inFlightCount &-= 1
+            inFlight.end()
             return false
         }
-        inFlightCount &-= 1
+        inFlight.end()
         return true
     }
 
@@ -163,7 +165,7 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Moves a request from the hot path to the general path.
     func runCold(_ tag: WriteTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
-        let payload: [UInt8]? = hasPayloads ? takePayload(tag.stream) : nil
+        let payload: [UInt8]? = payloads.isEmpty ? nil : payloads.remove(for: tag.stream)
         let whole: [UInt8] = (payload ?? []) + body
         runCold(
             FrameHeader(
@@ -182,16 +184,17 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Called when a hot path write has become durable, or has failed.
     package func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
         executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
+        inFlight.end()
         guard !isClosed else { return }
         let tag = WriteTag(bits: tag)
         switch end {
         case .durable:
             replyVoid(tag.stream)
-            noteAnswer(.write, tag, now: hasSyncedAnswers ? clockNanoseconds : time.monotonicNanoseconds)
-            if hasSyncedAnswers { return }
+            noteAnswer(
+                .write, tag, now: flushState == .scheduledAfterSync ? clockNanoseconds : time.monotonicNanoseconds)
+            if flushState == .scheduledAfterSync { return }
             scheduleFlush()
-            hasSyncedAnswers = isFlushScheduled
+            if flushState == .scheduled { flushState = .scheduledAfterSync }
             return
         case .failed(let failure): answer(StorageFailure.cqlError(failure), tag.stream, .write)
         case .timedOut: answer(tag.timeout, tag.stream, .write)
@@ -202,7 +205,7 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Called when a replicated hot path write has reached its consistency level, or has failed.
     package func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
+        inFlight.end()
         guard !isClosed else { return }
         let tag = WriteTag(bits: tag)
         if let failure {
@@ -215,12 +218,12 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     /// Counts replicated writes toward the limits on bytes in flight.
-    package func holds(byteCount: Int) { load?.add(byteCount) }
+    package func holds(byteCount: Int) { inFlight.load?.add(byteCount) }
 
     /// Called with the outcome of comparing a hot path row read with the other replicas.
     package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
         executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
+        inFlight.end()
         guard !isClosed else { return }
         let tag = WriteTag(bits: read.tag)
         switch end {
@@ -242,7 +245,7 @@ extension Session: DurabilityWaiter, FastObserver {
 
     /// Responds to a failed hot path request, and counts the failure.
     func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
-        if hasPayloads { takePayload(stream) }
+        if !payloads.isEmpty { payloads.remove(for: stream) }
         noteMishap(failure, kind)
         answer(failure, stream)
     }
@@ -263,7 +266,7 @@ extension Session: DurabilityWaiter, FastObserver {
         executor.requests.note(
             kind, level: tag.level, slot: tag.slot, nanoseconds: duration)
         clockNanoseconds = now
-        if hasPayloads { takePayload(tag.stream) }
+        if !payloads.isEmpty { payloads.remove(for: tag.stream) }
         if duration >= sessions.slowNanoseconds { noteSlow(kind, tag, duration) }
     }
 }

@@ -33,8 +33,8 @@ extension Session {
         do throws(CQLError) {
             let role: String = try authenticator.authenticate(certificate, from: connection.remoteAddress)
             statements.audit?.noteLogin(role: role, address: connection.remoteAddress, succeeded: true)
-            loginCertificate = certificate
-            return enter(as: role).map(Opening.refused) ?? .ready
+            return enter(as: role, with: certificate.map(LoginState.Credential.certificate) ?? .password)
+                .map(Opening.refused) ?? .ready
         } catch {
             statements.audit?.noteLogin(
                 role: certificate?.uris.first ?? certificate?.commonName ?? "unknown",
@@ -57,9 +57,8 @@ extension Session {
 
     /// Completes the handshake. The client may now send any request.
     func becomeReady() {
-        isReady = true
-        handshakeTimer?.cancel()
-        handshakeTimer = nil
+        loginState.becomeReady()
+        timers.handshakeCompleted()
         sessions.note(self)
     }
 
@@ -71,8 +70,8 @@ extension Session {
 
     /// Handles an AUTH_RESPONSE with a name and password.
     func checkPassword(_ header: FrameHeader, _ body: RawSpan) throws {
-        guard let authenticator = sessions.authenticator, let address = connection?.remoteAddress, !isReady,
-            !isCheckingPassword
+        guard let authenticator = sessions.authenticator, let address = connection?.remoteAddress,
+            loginState.stage == .authenticating
         else {
             throw CQLError.protocolError(message: "Unexpected message AUTH_RESPONSE: no authentication is in progress")
         }
@@ -80,18 +79,18 @@ extension Session {
             throw CQLError.badCredentials(
                 message: "The response to AUTHENTICATE does not contain a username and password (SASL PLAIN)")
         }
-        isCheckingPassword = true
-        begin(0)
+        loginState.beginPasswordCheck()
+        inFlight.begin(byteCount: 0)
         executor.host.background.run("login", on: executor.loop) { [self] in
             // A node that was paused may not have received a password change yet.
-            hasProvisionalPassword = await executor.catchUp()?.affectsAccess == true
+            let isProvisional: Bool = await executor.catchUp()?.affectsAccess == true
             var refusal: CQLError?
             do throws(CQLError) {
                 let role: String = try await authenticator.authenticate(given.user, given.password, from: address)
-                if !isClosed { refusal = enter(as: role) }
+                if !isClosed { refusal = enter(as: role, with: isProvisional ? .provisionalPassword : .password) }
             } catch { refusal = error }
-            end(0)
-            isCheckingPassword = false
+            inFlight.end(byteCount: 0)
+            loginState.endPasswordCheck()
             statements.audit?.noteLogin(
                 role: given.user, address: address, succeeded: refusal == nil, reason: refusal?.message)
             if !isClosed { finishLogin(header.stream, refusal) }
@@ -113,10 +112,10 @@ extension Session {
     /// Gives the session the role's current permissions.
     ///
     /// - Returns: an error if the role has been dropped or locked out since its credentials were checked.
-    private func enter(as role: String) -> CQLError? {
+    private func enter(as role: String, with credential: LoginState.Credential) -> CQLError? {
         guard let address = connection?.remoteAddress else { return Actor.anonymous }
         do throws(CQLError) {
-            login = try statements.login(as: role, from: address)
+            loginState.logIn(try statements.login(as: role, from: address), with: credential)
         } catch { return error }
         return nil
     }
@@ -125,24 +124,15 @@ extension Session {
     ///
     /// - Throws: if the role may no longer log in, or the client's credentials are no longer valid.
     func renewed(_ earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
-        let role: String = earlier.actor.role
-        if let loginCertificate, sessions.authenticator?.role(of: loginCertificate) != role { throw Actor.anonymous }
-        if hasProvisionalPassword,
-            sessions.authenticator?.rules.roles[role]?.passwordHash != earlier.actor.rules.roles[role]?.passwordHash
-        {
-            throw Actor.anonymous
-        }
+        guard loginState.credential.isValid(for: earlier, sessions.authenticator) else { throw Actor.anonymous }
         return try statements.login(after: earlier, from: address)
     }
 
     /// Applies changed access rules, and closes the session if its role may no longer log in.
     func followRules() {
-        guard let earlier = login, let address = connection?.remoteAddress else { return }
-        if let current = try? renewed(earlier, from: address) {
-            login = current
-            return
-        }
-        hasLostLogin = true
+        guard let earlier = loginState.login, let address = connection?.remoteAddress else { return }
+        if let current = try? renewed(earlier, from: address) { return loginState.renew(current) }
+        loginState.revoke()
         let role: String = earlier.actor.role
         sessions.log.info(
             "Closing a connection because its role is no longer permitted to log in",

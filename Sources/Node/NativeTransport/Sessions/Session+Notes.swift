@@ -18,7 +18,7 @@ extension Session {
 
     /// Sends an event to the client if it registered for it.
     func tell(_ event: Event) {
-        guard !isClosed, isReady, events.contains(event.type) else { return }
+        guard !isClosed, loginState.isReady, events.contains(event.type) else { return }
         frames.writeEvent(event, into: &output)
         scheduleFlush()
     }

@@ -22,8 +22,7 @@ extension Session {
         guard payload.count <= Session.hotPayloadByteCount, (try? isOnlyPassedBack(payload.bytes)) == true else {
             return nil
         }
-        payloads[header.stream] = [UInt8](payload)
-        hasPayloads = true
+        payloads.insert([UInt8](payload), for: header.stream)
         return body
     }
 
@@ -47,7 +46,8 @@ extension Session {
     /// Starts the RESULT frame of a hot path request.
     @inline(__always)
     func beginResult(_ stream: Int16) {
-        if hasPayloads { beginResultWithPayload(stream) } else { frames.begin(.result, stream: stream, into: &output) }
+        guard payloads.isEmpty else { return beginResultWithPayload(stream) }
+        frames.begin(.result, stream: stream, into: &output)
     }
 
     @inline(never)
@@ -55,13 +55,5 @@ extension Session {
         let payload: [UInt8]? = payloads[stream]
         frames.begin(.result, stream: stream, flags: payload == nil ? [] : .customPayload, into: &output)
         if let payload { output.write(payload) }
-    }
-
-    /// Removes the payload of a request that has completed or is leaving the hot path.
-    @inline(never)
-    @discardableResult
-    func takePayload(_ stream: Int16) -> [UInt8]? {
-        defer { hasPayloads = !payloads.isEmpty }
-        return payloads.removeValue(forKey: stream)
     }
 }

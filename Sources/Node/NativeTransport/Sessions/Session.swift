@@ -21,70 +21,30 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     let sessions: ShardSessions
     let limits: SessionLimits
     let time: any TimeSource
-    let mayBeTooIdle: Bool
+    let statements: StatementService
     private(set) var connection: (any Connection)?
     private(set) var splitter: FrameSplitter
     var frames: FrameWriter
     var output = ByteWriter(capacity: 4096)
     private(set) var version: ProtocolVersion = .v4
-    private(set) var isStarted = false
-    /// Whether authentication has completed as well.
-    var isReady = false
     private(set) var isClosed = false
-    var isFlushScheduled = false
-    /// Whether the scheduled flush responds to a synced write. Other writes of that sync then skip the clock read.
-    var hasSyncedAnswers = false
     /// Whether input is being processed. The output is flushed once that finishes.
-    var isReading = false
-    /// Whether reading from the client is paused.
-    var isPaused = false
-    /// Whether reading is paused to let other work on the loop run.
-    var isYielding = false
-    /// Whether reading paused with unconsumed bytes, which the connection will deliver again.
-    private(set) var hasLeftBytes = false
-    /// Whether reading has stopped permanently.
-    var isEnding = false
-    /// Whether to close once all responses are sent.
-    var isLeaving = false
-    var isRetryScheduled = false
-    /// Whether the client has half-closed the connection. It closes after the last response.
-    var hasInputEnded = false
-    var keyspace: String?
-    /// Nil before login, and if authentication is disabled.
-    var login: Login?
-    /// Whether the role may no longer log in. Requests that are still queued are rejected.
-    var hasLostLogin: Bool = false
-    /// The certificate used to log in; nil after a password login.
-    var loginCertificate: PeerCertificate?
-    /// Whether the password was checked while the node knew its roles to be out of date.
-    var hasProvisionalPassword: Bool = false
-    /// Nil if authentication is disabled.
-    var role: String? { login?.actor.role }
-    var isCheckingPassword = false
-    var events: Set<EventType> = []
-    private(set) var startup = StartupRequest(options: [:])
-    /// Whether the client wants overload errors instead of backpressure.
-    private(set) var throwsOnOverload = false
-    let requests = RequestCount()
-    var requestCount: Int64 { requests.value }
-    var inFlightCount = 0
-    /// The number of requests whose tasks have not started.
-    private(set) var unbegunCount = 0
-    /// Requests to forward, by shard: those from the current socket read, and reads that a shard has deferred.
-    var outgoing: [[ForwardedRequest]] = []
-    var hasOutgoing = false
-    /// The custom payloads of hot path requests, by stream ID.
-    var payloads: [Int16: [UInt8]] = [:]
-    var hasPayloads = false
+    private(set) var isReading = false
+    var flushState: FlushState = .idle
+    var flow = FlowControl()
+    var inFlight = InFlightRequests()
+    var outgoing = ForwardingQueue()
+    var payloads = CustomPayloads()
     /// The monotonic start time of the current request: when the previous one finished, or when its bytes arrived.
     var clockNanoseconds: UInt64 = 0
-    var load: SessionLoad?
-    var handshakeTimer: (any LoopTimer)?
-    var idleTimer: (any LoopTimer)?
-    /// The monotonic time of the last traffic; maintained only if there is an idle timeout.
-    var lastActiveNanoseconds: UInt64 = 0
+    var loginState = LoginState()
+    var timers: SessionTimers
+    var keyspace: String?
+    var events: Set<EventType> = []
+    let requests = RequestCount()
     var identifier: UInt64 = 0
-    let statements: StatementService
+
+    var requestCount: Int64 { requests.value }
 
     package init(statements: StatementService, sessions: ShardSessions, limits: SessionLimits) {
         let executor: ShardExecutor = statements.executor
@@ -94,7 +54,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         self.sessions = sessions
         self.limits = limits
         self.time = executor.host.time
-        self.mayBeTooIdle = limits.idleTimeout > .zero
+        self.timers = SessionTimers(limits)
         self.splitter = FrameSplitter(side: .server, limits: FrameLimits(frameByteCount: limits.frameByteCount))
         self.frames = FrameWriter(version: .v4)
     }
@@ -107,10 +67,10 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             connection.close()
             return
         }
-        self.load = load
+        inFlight.opened(with: load)
         watchIdleness()
-        handshakeTimer = connection.loop.schedule(after: limits.handshakeTimeout) { [self] in
-            if !isReady { close() }
+        timers.handshake = connection.loop.schedule(after: limits.handshakeTimeout) { [self] in
+            if !loginState.isReady { close() }
         }
     }
 
@@ -120,7 +80,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         clockNanoseconds = time.monotonicNanoseconds
         executor.beginTurn()
         var (used, expected): (Int, Int) = (0, 0)
-        while !isClosed, !isPaused, used < bytes.count || !splitter.isAtRest {
+        while !isClosed, !flow.isPaused, used < bytes.count || !splitter.isAtRest {
             if executor.isTurnOver {
                 yield()
                 break
@@ -136,8 +96,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
                 pauseIfFull()
             }
         }
-        if !bytes.isEmpty { hasLeftBytes = isPaused && used < bytes.count }
-        if hasOutgoing { sendOutgoing() }
+        flow.consumed(used, of: bytes.count)
+        if outgoing.hasRequests { sendOutgoing() }
         return isClosed ? bytes.count : used
     }
 
@@ -155,7 +115,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         case .rejected(let fault, let stream, let consumed):
             frames.writeError(fault.error.cqlError, stream: stream, into: &output)
             used += consumed
-        case .unsupportedVersion(let client) where isStarted:
+        case .unsupportedVersion(let client) where loginState.isStarted:
             // The version is negotiated only at startup. A later change is corruption, reported in the agreed version.
             let fault = FrameFault.versionChanged(got: client.number, connection: version)
             frames.writeError(fault.error.cqlError, stream: client.stream, into: &output)
@@ -197,13 +157,13 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         isReading = false
         noteActivity()
         // Requests that count in-flight bytes have already checked the byte limits.
-        var isTooMuch: Bool = inFlightCount > SessionLimits.streamLimit
+        var isTooMuch: Bool = inFlight.count > SessionLimits.streamLimit
         if !output.isEmpty, let connection {
             flush(to: connection)
             if connection.unsentByteCount > limits.unsentByteCount { isTooMuch = true }
         }
         if isTooMuch { pauseIfFull() }
-        if isLeaving || isPaused || hasInputEnded { goOn() }
+        if flow.isInterrupted { goOn() }
     }
 
     package func drained() {
@@ -214,13 +174,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     package func closed(_ error: NetworkError?) {
         isClosed = true
         connection = nil
-        handshakeTimer?.cancel()
-        handshakeTimer = nil
-        idleTimer?.cancel()
-        idleTimer = nil
-        load?.leave()
-        load = nil
-        (outgoing, hasOutgoing) = ([], false)
+        timers.cancel()
+        inFlight.closed()
+        outgoing = ForwardingQueue()
         sessions.remove(self)
     }
 
@@ -237,7 +193,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     private func handle(_ envelope: Envelope) {
         requests.addOne()
         do {
-            guard isReady, envelope.header.opcode == .execute || envelope.header.opcode == .query else {
+            guard loginState.isReady, envelope.header.opcode == .execute || envelope.header.opcode == .query else {
                 return try handleOther(envelope)
             }
             try run(envelope.header, envelope.body)
@@ -249,7 +205,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     @inline(never)
     private func handleOther(_ envelope: Envelope) throws {
         let header: FrameHeader = envelope.header
-        if !isStarted {
+        if !loginState.isStarted {
             version = header.version
             frames.version = version
             guard limits.allowsOlderProtocols || version >= .newest else {
@@ -265,11 +221,11 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             }
         case .startup: try start(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         case .query, .prepare, .batch, .register, .authResponse, .execute:
-            guard isStarted else {
+            guard loginState.isStarted else {
                 throw CQLError.protocolError(
                     message: "Unexpected message \(header.opcode.name), expecting STARTUP or OPTIONS")
             }
-            guard isReady || header.opcode == .authResponse else {
+            guard loginState.isReady || header.opcode == .authResponse else {
                 throw CQLError.protocolError(
                     message: "Unexpected message \(header.opcode.name), expecting SASL_RESPONSE")
             }
@@ -296,14 +252,13 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     }
 
     private func start(_ header: FrameHeader, _ body: RawSpan) throws {
-        guard !isStarted else {
+        guard !loginState.isStarted else {
             throw CQLError.protocolError(message: "Unexpected message STARTUP, the connection has been started already")
         }
         let request = try StartupRequest(decoding: body)
         let compression: Compression = try request.validated(version: header.version)
-        startup = request
-        throwsOnOverload = request.throwsOnOverload
-        isStarted = true
+        loginState.start(request)
+        inFlight.throwsOnOverload = request.throwsOnOverload
         let opening: Opening = open(request)
         switch opening {
         case .ready:
@@ -326,11 +281,11 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     ///
     /// - Parameter isDrawn: whether the request was sampled for tracing.
     func runCold(_ header: FrameHeader, _ body: [UInt8], isDrawn: Bool = false, isCharged: Bool = false) {
-        if throwsOnOverload, isFull {
+        if inFlight.mustShed {
             executor.requests.shedCount &+= 1
             return fail(header.stream, Session.overloaded)
         }
-        begin(body.count)
+        inFlight.begin(byteCount: body.count)
         let latest = Deadline(limits.queueTimeout, executor.host.time)
         let kind: RunningRequest.Kind =
             switch header.opcode {
@@ -341,12 +296,12 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         let request: RunningRequest = statements.arrived(kind, from: connection?.remoteAddress)
         request.recipient = (self, header.stream)
         request.isCharged = isCharged
-        unbegunCount += 1
+        inFlight.taskQueued()
         executor.host.background.run("request", on: executor.loop) { [self] in
-            unbegunCount -= 1
+            inFlight.taskStarted()
             let answer: Answer = await RequestRun(self, header, body, isDrawn: isDrawn).answer(
                 request, beginningBy: latest)
-            end(body.count)
+            inFlight.end(byteCount: body.count)
             // A cancelled request has had its response, but the flush also resumes a session that waited for its end.
             if request.recipient.take() == nil { scheduleFlush() } else { finish(header.stream, answer) }
         }

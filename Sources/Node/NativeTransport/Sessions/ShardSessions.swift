@@ -119,7 +119,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         for key in sessions.keys.sorted() { sessions[key]?.tell(event) }
     }
 
-    package var busyCount: Int { sessions.values.count { $0.inFlightCount > 0 } }
+    package var busyCount: Int { sessions.values.count { $0.inFlight.count > 0 } }
 
     /// Stops reading requests. Those already read still get a response.
     package func pauseAll() {
@@ -127,7 +127,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     }
 
     private func noteHistory(_ session: Session, _ address: SocketAddress) {
-        guard session.isStarted else { return }
+        guard session.loginState.isStarted else { return }
         let origin = ClientHistory.Origin(version: session.version.rawValue, address: address.hostText)
         if history.count >= ShardSessions.historyLimit, history[origin] == nil { return }
         history[origin] = time.wallMicroseconds / 1_000
@@ -139,8 +139,8 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         counts.lastSeen = history
         for session in sessions.values {
             counts.requestCount += session.requestCount
-            counts.inFlightCount += session.inFlightCount
-            if session.isPaused { counts.pausedCount += 1 }
+            counts.inFlightCount += session.inFlight.count
+            if session.flow.isPaused { counts.pausedCount += 1 }
         }
         return counts
     }
