@@ -11,24 +11,18 @@ extension ShardMessages {
     /// Whether a node is silent. Callers that have a choice of replicas try it last.
     ///
     /// Hot: once per candidate replica of a read.
-    public func isSilent(_ node: NodeID) -> Bool {
-        !silentNodes.isEmpty && silentNodes.contains(node)
-    }
+    public func isSilent(_ node: NodeID) -> Bool { silentPeers.contains(node) }
 
     func noteSilence(of node: NodeID) {
-        guard !isStopped, directory.places[node] != nil, !silentNodes.contains(node) else { return }
-        silentNodes.append(node)
-        if silenceTimer == nil { probeLater() }
+        if !isStopped, knows(node), silentPeers.insert(node) { probeLater() }
     }
 
     /// Records that data has arrived from a node.
-    func heard(_ node: NodeID) {
-        if !silentNodes.isEmpty { silentNodes.removeAll { $0 == node } }
-    }
+    func heard(_ node: NodeID) { silentPeers.remove(node) }
 
     private func probeLater() {
-        silenceTimer = loop.schedule(after: ShardMessages.probeInterval) { [self] in
-            silenceTimer = nil
+        silentPeers.probeTimer = loop.schedule(after: ShardMessages.probeInterval) { [self] in
+            silentPeers.probeTimer = nil
             probe()
         }
     }
@@ -36,10 +30,10 @@ extension ShardMessages {
     /// Pings the silent nodes, so that no client request has to test them.
     private func probe() {
         guard !isStopped else { return }
-        silentNodes.removeAll { directory.places[$0] == nil }
+        silentPeers.keepMembers(of: directory)
         // This heartbeat is older than any real one, so the peer ignores it.
         let body: [UInt8] = GossipMessage(heartbeat: Heartbeat(generation: 0, milliseconds: 0)).bytes
-        for node in silentNodes {
+        for node in silentPeers.nodes {
             let link: PeerLink = link(to: node, lane: .data)
             let outcome: SendOutcome = link.begin(
                 .ping, for: UnheardAnswer(), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
@@ -47,7 +41,7 @@ extension ShardMessages {
             link.output.write(body)
             link.end()
         }
-        if !silentNodes.isEmpty { probeLater() }
+        if !silentPeers.nodes.isEmpty { probeLater() }
     }
 
     /// Discards the response, because only its arrival matters.

@@ -16,7 +16,7 @@ public final class ShardMessages: @unchecked Sendable {
 
     private(set) var links = LinkTable()
     private(set) var directory = PeerDirectory([])
-    private var handlers: ContiguousArray<(any RequestHandler)?> = ContiguousArray(repeating: nil, count: 256)
+    private var handlers = RequestHandlers()
 
     /// Scratch buffers that the links share, for compression and for rewriting messages.
     var scratch = ByteWriter(capacity: 16)
@@ -24,8 +24,6 @@ public final class ShardMessages: @unchecked Sendable {
     var local = ByteWriter(capacity: 16)
     var sending = ByteWriter(capacity: 16)
     var openTraces = OpenTraces()
-    /// The bytes of requests that are in asynchronous handlers.
-    private var handledByteCount = 0
 
     private var flushQueue = FlushQueue()
     private(set) var turn = TurnReadings()
@@ -40,10 +38,7 @@ public final class ShardMessages: @unchecked Sendable {
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
     private var epochReports = EpochReportLimiter()
-
-    /// The nodes that have not responded recently (`ShardMessages+Silence`).
-    var silentNodes: [NodeID] = []
-    var silenceTimer: (any LoopTimer)?
+    var silentPeers = SilentPeers()
 
     init(_ context: MessageContext, on loop: any Loop) {
         self.context = context
@@ -148,12 +143,12 @@ public final class ShardMessages: @unchecked Sendable {
     func stop() {
         isStopped = true
         deadlineTimer.cancel()
-        silenceTimer?.cancel()
+        silentPeers.probeTimer?.cancel()
         for link in links.byIndex { link?.close(.closed) }
         for connection in links.accepted.values { connection.close() }
         links.removeAll()
         siblings.removeAll()
-        for index in handlers.indices { handlers[index] = nil }
+        handlers.removeAll()
     }
 
     // MARK: Accepting
@@ -284,7 +279,7 @@ public final class ShardMessages: @unchecked Sendable {
     /// arrive, because a node talks to its peers before its storage is open.
     public func handle(_ verb: Verb, by handler: any RequestHandler) {
         let box = HandlerBox(handler: handler)
-        run { $0.handlers[Int(verb.rawValue)] = box.handler }
+        run { $0.handlers.register(box.handler, for: verb) }
     }
 
     /// `Sendable` is unchecked because the handler is used on this loop only.
@@ -292,7 +287,7 @@ public final class ShardMessages: @unchecked Sendable {
         let handler: any RequestHandler
     }
 
-    func handler(of number: UInt8) -> (any RequestHandler)? { handlers[Int(number)] }
+    func handler(of number: UInt8) -> (any RequestHandler)? { handlers.byVerb[Int(number)] }
 
     func traffic(of node: NodeID, _ lane: Lane) -> TrafficCounter {
         links.counter(of: node, lane, isMember: knows(node))
@@ -310,15 +305,14 @@ public final class ShardMessages: @unchecked Sendable {
 
     /// Reserves capacity in the asynchronous handlers. Returns false if the limit would be exceeded.
     func beginHandling(_ byteCount: Int, _ link: PeerLink) -> Bool {
-        guard handledByteCount + byteCount <= context.settings.handledByteCount else { return false }
-        handledByteCount += byteCount
+        guard handlers.reserve(byteCount: byteCount, limit: context.settings.handledByteCount) else { return false }
         link.handledByteCount += byteCount
         link.wire?.controlFlow()
         return true
     }
 
     func endHandling(_ byteCount: Int, _ link: PeerLink) {
-        handledByteCount -= byteCount
+        handlers.release(byteCount: byteCount)
         link.handledByteCount -= byteCount
         link.wire?.controlFlow()
     }
