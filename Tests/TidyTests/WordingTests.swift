@@ -1,6 +1,6 @@
 import Testing
 
-/// The manual and the texts of the product use the terms of Cassandra's documentation.
+/// The manual, the product's messages and its comments use the terms of Cassandra's documentation.
 @Suite struct WordingTests {
     /// Each standard term, with the phrases that it replaces, in lower case.
     static let replacements: [(term: String, phrases: [String])] = [
@@ -41,18 +41,19 @@ import Testing
         #expect(findings.isEmpty, Comment(rawValue: report(findings)))
     }
 
-    @Test func stringLiteralsUseStandardTerms() {
+    @Test func stringLiteralsAndCommentsUseStandardTerms() {
         let findings = SourceTree.swift.filter { $0.path.hasPrefix("Sources/") }.flatMap(Self.findings)
         #expect(findings.isEmpty, Comment(rawValue: report(findings)))
     }
 
     @Test(
         arguments: [
-            (#"let x = "Whoever asks""#, [2]), ("// whoever", []), ("let whoever = 1", []), (#"let x = "\(anew)""#, []),
+            (#"let x = "Whoever asks""#, [2]), ("// whoever", [2]), ("let whoever = 1", []), (#"let x = "\(anew)""#, []),
             (#"let x = "a\nanew""#, [2]), (#"let x = "amend martlet_mending_total""#, []),
             ("let x = \"\"\"\n  fine\n  its processor time\n  \"\"\"", [4]), (#"let x = ["processor", "time"]"#, []),
+            ("/// its processor\n    /// time", [2]), ("// processor\nlet b = 2  // time", []), ("/// `mend(_:)`", []),
         ] as [(String, [Int])])
-    func aPhraseIsFoundInStringLiteralsOnly(_ code: String, _ lines: [Int]) {
+    func aPhraseIsFoundInStringLiteralsAndCommentsOnly(_ code: String, _ lines: [Int]) {
         let file = SourceFile(path: "Sources/Local/Storage/Made.swift", text: "let a = 1\n\(code)\n")
         #expect(Self.findings(in: file).map(\.line) == lines)
     }
@@ -62,10 +63,17 @@ import Testing
         #expect(report(Self.findings(in: page)) == "docs/made.md:2: number of copies — write: replication factor")
     }
 
+    /// A comment without the identifiers that it quotes in backticks.
+    private static func prose(_ comment: String) -> String {
+        let parts = comment.utf8.split(separator: UInt8(ascii: "`"), omittingEmptySubsequences: false)
+        return stride(from: 0, to: parts.count, by: 2).map { String(Substring(parts[$0])) }.joined(separator: " _ ")
+    }
+
     private static func findings(in file: SourceFile) -> [Finding] {
         let texts: [(line: Int, text: String)] =
             file.isSwift
-            ? CodeMask.literals(of: file.text) : file.lines.enumerated().map { ($0.offset + 1, String($0.element)) }
+            ? CodeMask.literals(of: file.text) + CodeMask.comments(of: file.text).map { ($0.line, prose($0.text)) }
+            : file.lines.enumerated().map { ($0.offset + 1, String($0.element)) }
         var found: [Finding] = []
         for (line, text) in texts {
             // An underscore joins words, so that names of metrics and settings pass.

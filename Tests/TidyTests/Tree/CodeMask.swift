@@ -17,6 +17,8 @@ struct CodeMask {
     private var offset = 0
     /// Where the plain text of string literals is: no quotes, escapes or interpolations.
     private var literalOffsets: [Int] = []
+    /// The byte ranges of line comments.
+    private var commentRanges: [Range<Int>] = []
     /// Where the reader is: strings hold interpolations, which hold code, which may hold strings.
     private var places: [Place] = [.code(depth: 0)]
 
@@ -41,6 +43,22 @@ struct CodeMask {
             next = offset + 1
         }
         return runs.map { ($0.line, String(decoding: $0.bytes, as: UTF8.self)) }
+    }
+
+    /// The line comments, each with the number of its first line. Comments on consecutive lines are joined.
+    static func comments(of text: String) -> [(line: Int, text: String)] {
+        var mask = CodeMask(input: Array(text.utf8), output: [])
+        mask.run()
+        var comments: [(line: Int, text: String)] = []
+        var (line, next): (Int, Int) = (1, 0)
+        for range in mask.commentRanges {
+            let gap: ArraySlice<UInt8> = mask.input[next..<range.lowerBound]
+            line += gap.count { $0 == UInt8(ascii: "\n") }
+            if comments.isEmpty || gap.dropFirst().contains(where: { $0 != 0x20 }) { comments.append((line, "")) }
+            comments[comments.count - 1].text += String(decoding: mask.input[range], as: UTF8.self)
+            next = range.upperBound
+        }
+        return comments
     }
 
     private mutating func run() {
@@ -74,7 +92,9 @@ struct CodeMask {
         if !CodeMask.beginnings.contains(input[offset]) {
             keep(1)
         } else if isNext("//") {
+            let start: Int = offset
             while offset < input.count, input[offset] != UInt8(ascii: "\n") { blank(1) }
+            commentRanges.append(start..<offset)
         } else if isNext("/*") {
             readBlockComment()
         } else if let hashes = hashesOfString() {
