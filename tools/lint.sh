@@ -4,7 +4,7 @@
 
 lint_environment="$root/.venv-lint"
 
-# lint_files EXTENSION INTERPRETER: the files with that extension or interpreter, except those in conf/lint/exempt.
+# lint_files EXTENSION [INTERPRETER]: the files with that extension or interpreter, except those in conf/lint/exempt.
 lint_files() {
     local file
     git -C "$root" ls-files --cached --others --exclude-standard | { grep -vxFf "$root/conf/lint/exempt" || true; } |
@@ -13,7 +13,7 @@ lint_files() {
             case "${file##*/}" in
                 *."$1") echo "$file" ;;
                 *.*) ;;
-                *) if head -n 1 "$root/$file" | grep -aqE "^#!.*[/ ]$2\$"; then echo "$file"; fi ;;
+                *) if [ -n "${2:-}" ] && head -n 1 "$root/$file" | grep -aqE "^#!.*[/ ]$2\$"; then echo "$file"; fi ;;
             esac
         done
 }
@@ -57,11 +57,27 @@ lint_python() {
             --follow-imports silent --untyped-calls-exclude indexes "${sources[@]}" >&2
 }
 
+lint_c() {
+    local files
+    mapfile -t files < <(lint_files c; lint_files h; lint_files cpp)
+    [ ${#files[@]} -gt 0 ] || return 0
+    need_packages cppcheck
+    cppcheck --quiet --error-exitcode=1 --enable=warning,style,performance,portability --inline-suppr "${files[@]}" >&2
+}
+
+lint_javascript() {
+    local files
+    mapfile -t files < <(lint_files js node)
+    [ ${#files[@]} -gt 0 ] || return 0
+    need_packages eslint
+    NODE_PATH=/usr/share/nodejs eslint --format unix --no-eslintrc --config conf/lint/eslint.json "${files[@]}" >&2
+}
+
 run_lint() {
     local linter passed=0 failed=0
     need_swift
-    say "Linting Swift, shell and Python"
-    for linter in lint_swift lint_shell lint_python; do
+    say "Linting Swift, shell, Python, C and JavaScript"
+    for linter in lint_swift lint_shell lint_python lint_c lint_javascript; do
         if (cd "$root" && "$linter"); then passed=$((passed + 1)); else failed=$((failed + 1)); fi
     done
     part lint "$passed" "$failed"
