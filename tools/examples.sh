@@ -62,7 +62,7 @@ run_examples() {
     local folder=$examples_folder martlet="${MARTLET_BINARY:-$release_binaries/martlet}" failed=0
     need_build_tools
     need_packages unicode-data
-    [ -n "${MARTLET_BINARY:-}" ] || (build_release martlet) || failed=1
+    [ -n "${MARTLET_BINARY:-}" ] || (build_release) || failed=1
     say "Building Examples as a package that depends on this one by a URL"
     diff >&2 <(swift_blocks "$root/docs/client.md") "$root/Examples/Sources/Guide/main.swift" || {
         warn "The program of docs/client.md is not Examples/Sources/Guide/main.swift."

@@ -6,8 +6,9 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 release_folder="$root/.build-release"
 release_binaries="$release_folder/release"
 
-# Flags of every build: an import that Package.swift does not allow is an error.
-build_flags=(--explicit-target-dependency-import-check error)
+# Flags of every build: an import that Package.swift does not allow is an error. LLVM's verifier checks the compiler, not this
+# code, and clang's release builds skip it too.
+build_flags=(--explicit-target-dependency-import-check error -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
 # Flags of release builds: debug builds and tests keep the check of exclusive access. Swift's libraries and those of
 # link_archives are linked in, so that what is tested is what people install. Functions have sections of their own, so that the
 # linker leaves out what nothing calls and keeps one of several that are the same. Profiles need only the names of functions, and
@@ -110,22 +111,35 @@ link_archives() {
     done
 }
 
-# build_release PRODUCT: builds a release product unless it is newer than all sources.
+# build_release [tls]: builds the release executable unless it is newer than all sources. It gets TLS if that is asked for now or
+# was before.
 build_release() {
-    local product=$1 binary="$release_binaries/$1" stamp="$release_folder/$1.built"
-    if [ -x "$binary" ] && [ -e "$stamp" ] &&
-        [ -z "$(find "$root/Sources" "$root/Package.swift" -newer "$stamp" -print -quit)" ]; then
-        return
-    fi
-    need_build_tools
-    link_archives
-    say "Building $product (the first build takes about ten minutes on two cores; the counter shows its progress)"
+    local stamp="$release_folder/martlet.built" tls="$release_folder/with-tls"
     mkdir -p "$release_folder"
-    # The stamp is as old as the start of the build: what is edited meanwhile is built the next time.
-    touch "$stamp.new"
-    (cd "$root" && MARTLET_OWN_RELEASE=1 tidied swift build "${release_flags[@]}" --product "$product" >&2) ||
-        die "The build of $product failed."
-    mv "$stamp.new" "$stamp"
+    [ "${1:-}" != tls ] || [ -e "$tls" ] || { rm -f "$stamp" && touch "$tls"; }
+    (
+        # Several nodes may ask for TLS at the same time.
+        flock 9
+        if [ -x "$release_binaries/martlet" ] && [ -e "$stamp" ] &&
+            [ -z "$(find "$root/Sources" "$root/Package.swift" -newer "$stamp" -print -quit)" ]; then
+            exit
+        fi
+        need_build_tools
+        link_archives
+        . "$root/tools/progress.sh"
+        if [ -e "$tls" ]; then
+            say "Building martlet with TLS"
+        else
+            say "Building martlet without TLS, which is added on first use"
+            export MARTLET_WITHOUT_TLS=1
+        fi
+        # The stamp is as old as the start of the build: what is edited meanwhile is built the next time.
+        touch "$stamp.new"
+        cd "$root"
+        MARTLET_OWN_RELEASE=1 with_progress "$release_folder" tidied swift build "${release_flags[@]}" --product martlet ||
+            die "The build of martlet failed."
+        mv "$stamp.new" "$stamp"
+    ) 9>"$release_folder/martlet.lock" </dev/null
 }
 
 # The build that tools/test and tools/simulate share: product code optimised, with assertions and planted bugs.
@@ -136,7 +150,7 @@ checked_binaries="$checked_folder/debug"
 build_checked() {
     need_build_tools
     (cd "$root" && MARTLET_TEST_GATE=1 tidied swift build --scratch-path "$checked_folder" -debug-info-format none \
-        -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
+        --disable-index-store -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
 }
 
 # is_open PORT [ADDRESS]: whether something accepts connections there, by default at 127.0.0.1.

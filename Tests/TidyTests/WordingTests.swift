@@ -48,7 +48,8 @@ import Testing
 
     @Test(
         arguments: [
-            (#"let x = "Whoever asks""#, [2]), ("// whoever", [2]), ("let whoever = 1", []), (#"let x = "\(anew)""#, []),
+            (#"let x = "Whoever asks""#, [2]), ("// whoever", [2]), ("let whoever = 1", []),
+            (#"let x = "\(anew)""#, []),
             (#"let x = "a\nanew""#, [2]), (#"let x = "amend martlet_mending_total""#, []),
             ("let x = \"\"\"\n  fine\n  its processor time\n  \"\"\"", [4]), (#"let x = ["processor", "time"]"#, []),
             ("/// its processor\n    /// time", [2]), ("// processor\nlet b = 2  // time", []), ("/// `mend(_:)`", []),

@@ -4,7 +4,6 @@ import Driver
 import Environment
 import Shell
 import SystemHost
-import TLSHost
 
 /// `martlet bench`: the load generator.
 struct BenchCommand: AsyncParsableCommand {

@@ -4,7 +4,6 @@ import DevelopmentCluster
 import Environment
 import Shell
 import SystemHost
-import TLSHost
 
 /// Runs a benchmark for a command line.
 struct BenchProgram {
@@ -29,7 +28,7 @@ struct BenchProgram {
     func run(summary: ([BenchReport]) -> String) async throws -> [BenchReport] {
         if let histogramLog { try ReportFile.checkWritable(histogramLog) }
         ProcessResources.raiseOpenFileLimit()
-        let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSecuring())
+        let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSupport.securing)
         let near: [LocalEndpoint] = await ClusterFolder.endpoints(system)
         let ports: [String: UInt16] = Dictionary(uniqueKeysWithValues: near.map { ($0.address, $0.nativePort) })
         var plans: [BenchPlan] = against == nil ? [plan] : [plan, plan]

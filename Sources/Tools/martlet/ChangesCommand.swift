@@ -7,7 +7,6 @@ import KafkaHost
 import Shell
 import Synchronization
 import SystemHost
-import TLSHost
 
 /// `martlet changes`: prints a change feed, or exports it to Kafka.
 struct ChangesCommand: AsyncParsableCommand {
@@ -79,7 +78,7 @@ struct ChangesCommand: AsyncParsableCommand {
         }
         for warning in options.warnings { Terminal.write("Warning: \(warning)\n", to: .error) }
         let destination: KafkaDestination? = try kafkaDestination()
-        let system: OperatingSystem = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSecuring())
+        let system: OperatingSystem = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSupport.securing)
         let session: CQLSession = try await connect(options, system)
         do {
             let source: FeedSource = try FeedSource(table, session: session, options: feedOptions(options))

@@ -82,6 +82,7 @@ private struct SystemProcesses: NodeProcesses {
     let program: String
 
     func start(_ arguments: [String], log: String) throws(ClusterFailure) -> Int32 {
+        TLSSupport.prepare(forNode: arguments)
         do {
             return try LocalProcess.start(program, arguments, log: log)
         } catch { throw ClusterFailure("A node cannot be started: \(error).") }

@@ -6,7 +6,6 @@ import PasswordHost
 import S3Host
 import Server
 import SystemHost
-import TLSHost
 
 /// `martlet node`: runs one node until it is stopped.
 struct NodeCommand: AsyncParsableCommand {
@@ -59,7 +58,7 @@ struct NodeCommand: AsyncParsableCommand {
         ProcessResources.keepCode()
         let wanted: Int = configuration.integer("shards")
         let system = OperatingSystem(
-            loopCount: wanted > 0 ? wanted : ProcessResources.processorCount, securing: TLSSecuring(),
+            loopCount: wanted > 0 ? wanted : ProcessResources.processorCount, securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.processorCount / 4)),
             objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)

@@ -3,7 +3,6 @@ import DevelopmentCluster
 import Nodetool
 import Shell
 import SystemHost
-import TLSHost
 
 /// `martlet nodetool`: the administration tool.
 struct NodetoolCommand: AsyncParsableCommand {
@@ -16,7 +15,7 @@ struct NodetoolCommand: AsyncParsableCommand {
     var arguments: [String] = []
 
     func run() async throws {
-        let system = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSecuring())
+        let system = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSupport.securing)
         let farewell: String? = NodetoolProgram.farewell(arguments)
         ProcessSignals.onTermination { signal in
             if case .interrupt = signal, let farewell { Terminal.write("\n\(farewell)\n", to: .error) }

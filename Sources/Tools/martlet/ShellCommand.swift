@@ -3,7 +3,6 @@ import Environment
 import Primitives
 import Shell
 import SystemHost
-import TLSHost
 
 /// `martlet cql`: the query shell.
 struct ShellCommand: AsyncParsableCommand {
@@ -93,7 +92,7 @@ struct ShellCommand: AsyncParsableCommand {
         }
         var options: ShellOptions = try shellOptions()
         // One event loop for connections, and one for work that blocks on user input.
-        let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSecuring())
+        let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSupport.securing)
         try await ConnectionArguments.locate(&options, host: host, port: port, system)
         let terminal = SystemTerminal()
         let status: Int32 = await ShellProgram.run(

@@ -12,10 +12,28 @@ package enum OwnProcess {
     /// Re-executes the program with different arguments and an environment variable set. Returns only on failure.
     package static func restart(with arguments: [String], setting name: String, to value: String) {
         guard setenv(name, value, 1) == 0 else { return }
-        let all: [String] = [CommandLine.arguments.first ?? ""] + arguments
-        var pointers: [UnsafeMutablePointer<CChar>?] = all.map { strdup($0) }
-        pointers.append(nil)
-        execv("/proc/self/exe", &pointers)
+        execute("/proc/self/exe", [CommandLine.arguments.first ?? ""] + arguments)
+    }
+
+    /// Replaces the process with another program, which gets default signal handling and none of the open sockets.
+    /// Returns only on failure.
+    package static func replace(with program: String, arguments: [String]) {
+        guard access(program, X_OK) == 0 else { return }
+        for descriptor: Int32 in 3..<Int32(clamping: min(sysconf(Int32(_SC_OPEN_MAX)), 65_536)) {
+            var status: stat = stat()
+            guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFSOCK else { continue }
+            _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+        }
+        var unblocked: sigset_t = sigset_t()
+        sigemptyset(&unblocked)
+        pthread_sigmask(SIG_SETMASK, &unblocked, nil)
+        for number: Int32 in [SIGHUP, SIGINT, SIGPIPE, SIGTERM] { signal(number, SIG_DFL) }
+        execute(program, [program] + arguments)
+    }
+
+    private static func execute(_ program: String, _ commandLine: [String]) {
+        var pointers: [UnsafeMutablePointer<CChar>?] = commandLine.map { strdup($0) } + [nil]
+        execv(program, &pointers)
         for pointer in pointers { free(pointer) }
     }
 
