@@ -1,4 +1,5 @@
 import Administration
+import DataModel
 package import Environment
 import NodeCore
 import Primitives

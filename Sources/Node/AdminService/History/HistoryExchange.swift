@@ -1,6 +1,7 @@
 import Cluster
 import Environment
 import Logging
+import NodeMetrics
 import Primitives
 
 /// Sends samples to other nodes and fetches their histories.

@@ -1,5 +1,6 @@
 import Cluster
 import DataModel
+import NodeMetrics
 import Primitives
 
 /// The body of the verb `metricHistory` (docs/formats/history.md). Bytes after the known fields are ignored.

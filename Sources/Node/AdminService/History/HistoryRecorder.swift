@@ -3,6 +3,7 @@ import Cluster
 import Environment
 import Logging
 import NodeCore
+import NodeMetrics
 import Primitives
 import Query
 import Storage

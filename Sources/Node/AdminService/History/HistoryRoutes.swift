@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Logging
 import NodeCore
+import NodeMetrics
 import Primitives
 
 /// `GET /history`: the metric history of all nodes, collected through internode messages.

@@ -1,6 +1,7 @@
 import CQL
 import Cluster
 import Environment
+import NodeMetrics
 import Primitives
 import Synchronization
 

@@ -3,6 +3,7 @@ import Cluster
 import Coordination
 import Environment
 import NodeCore
+import NodeMetrics
 import Primitives
 import Query
 import Storage
@@ -90,10 +91,7 @@ struct MetricSampler: Sendable {
     private func p99Microseconds(of kinds: [RequestKind], _ current: RequestStatistics) -> UInt64? {
         var interval: LogHistogram = LogHistogram()
         for kind in kinds where current[kind].nanoseconds.count > requests[kind].nanoseconds.count {
-            for (bucket, count) in current[kind].nanoseconds.filledBuckets {
-                let earlier: UInt64 = requests[kind].nanoseconds.count(inBuckets: bucket..<(bucket + 1))
-                if count > earlier { interval.record(LogHistogram.upperBound(of: bucket), times: count - earlier) }
-            }
+            interval.add(current[kind].nanoseconds, since: requests[kind].nanoseconds)
         }
         return interval.isEmpty ? nil : (interval.percentile(0.99) + 999) / 1_000
     }

@@ -1,3 +1,5 @@
+import NodeMetrics
+
 /// An event of the cluster, with all nodes that have recorded it.
 struct ObservedEvent: Sendable, Equatable {
     let event: HistoryEvent

@@ -1,5 +1,6 @@
 import Administration
 import Backup
+import NodeMetrics
 
 extension MetricsRoutes {
     /// - Parameter now: microseconds since the Unix epoch.

@@ -1,3 +1,4 @@
+import NodeMetrics
 import Query
 
 extension MetricsRoutes {

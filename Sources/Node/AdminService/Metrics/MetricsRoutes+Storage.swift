@@ -1,5 +1,6 @@
 import Environment
 import NodeCore
+import NodeMetrics
 import Storage
 
 /// Storage health metrics.

@@ -1,4 +1,5 @@
 import DataModel
+import NodeMetrics
 import Views
 
 extension MetricsRoutes {

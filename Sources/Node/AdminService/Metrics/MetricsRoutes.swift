@@ -5,6 +5,7 @@ import Coordination
 import DataModel
 import Environment
 import NodeCore
+import NodeMetrics
 import Primitives
 import Query
 import Storage
@@ -76,7 +77,7 @@ final class MetricsRoutes: Sendable {
 
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
         if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
-        let made = MetricsLabels(metadata)
+        let made = MetricsLabels(StoredTables.all(in: LiveSchema.whole(metadata.schema)), epoch: metadata.schema.epoch)
         labels.withLock { $0 = made }
         return made
     }

@@ -4,6 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import NodeCore
+import NodeMetrics
 import Primitives
 import Query
 import Storage
@@ -112,11 +113,11 @@ final class TableRoutes: Sendable {
             }
             return sums
         }
-        let shares: [RepairCoverage.TableName: Double] = (try? coverage.repairedShares()) ?? [:]
+        let shares: [QualifiedTable: Double] = (try? coverage.repairedShares()) ?? [:]
         return figures.map { figures in
             var whole: TableFigures = figures
             whole.repairedShare =
-                shares[RepairCoverage.TableName(keyspace: figures.table.keyspace, table: figures.table.name)]
+                shares[QualifiedTable(keyspace: figures.table.keyspace, table: figures.table.name)]
             whole.speculationCount = counts[figures.table.id] ?? 0
             return whole
         }

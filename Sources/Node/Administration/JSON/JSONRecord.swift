@@ -17,26 +17,6 @@ package struct MalformedReport: Error, Equatable, Sendable, CustomStringConverti
     }
 }
 
-extension JSONValue {
-    package static func integer(_ value: Int) -> JSONValue { .number(String(value)) }
-
-    /// Returns the number, or null for infinity and NaN, which JSON cannot represent.
-    package static func decimal(_ value: Double) -> JSONValue {
-        value.isFinite ? .number(String(value)) : .null
-    }
-
-    package static func texts(_ values: [String]) -> JSONValue { .array(values.map { .string($0) }) }
-
-    package static func optional(_ value: String?) -> JSONValue { value.map { .string($0) } ?? .null }
-
-    package static func optional(_ value: Int?) -> JSONValue { value.map { .integer($0) } ?? .null }
-
-    /// An object with its members in this order.
-    package static func record(_ members: KeyValuePairs<String, JSONValue>) -> JSONValue {
-        .object(members.map { Member(name: $0.key, value: $0.value) })
-    }
-}
-
 /// Reads the members of a JSON object by their names.
 package struct JSONRecord {
     private let members: [JSONValue.Member]
@@ -125,15 +105,6 @@ extension JSONValue {
 
     /// The members, or none if this is not an object.
     package var members: [Member] { if case .object(let members) = self { members } else { [] } }
-
-    /// The text of a string, number or boolean. Empty for any other value.
-    package var plainText: String {
-        switch self {
-        case .string(let text), .number(let text): text
-        case .boolean(let value): value ? "true" : "false"
-        case .null, .array, .object: ""
-        }
-    }
 
     /// The number, or 0 if this is not a number.
     package var decimalValue: Double { if case .number(let digits) = self { Double(digits) ?? 0 } else { 0 } }

@@ -1,19 +1,6 @@
 package import DataModel
 
 extension JSONValue {
-    /// The value as JSON on one line.
-    package var compactText: String {
-        switch self {
-        case .null: "null"
-        case .boolean(let value): value ? "true" : "false"
-        case .number(let digits): digits
-        case .string(let text): JSONValue.quoted(text)
-        case .array(let elements): "[" + elements.map(\.compactText).joined(separator: ",") + "]"
-        case .object(let members):
-            "{" + members.map { JSONValue.quoted($0.name) + ":" + $0.value.compactText }.joined(separator: ",") + "}"
-        }
-    }
-
     /// The value as indented JSON with one line per member and element, without a trailing newline.
     package var indentedText: String { indentedText(depth: 0) }
 

@@ -1,3 +1,4 @@
+import Archiving
 import Cluster
 import Primitives
 
@@ -37,7 +38,7 @@ struct ArchiveHistory {
     var scope: BackupScope { logs[0].scope }
 
     /// The maximum lag of a node that is uploading normally.
-    var patienceMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveLog.clockToleranceMicroseconds }
+    var patienceMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveBuffer.clockToleranceMicroseconds }
 
     /// Returns the start of the schedule's oldest backup. The archive before it can expire.
     func horizon(among backups: [BackupManifest]) -> Int64? {

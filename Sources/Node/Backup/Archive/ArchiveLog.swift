@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import DataModel
 import Primitives
 
@@ -41,8 +42,6 @@ struct ArchiveLog {
     var versions: [Version] = []
     var events: [ArchiveEvent] = []
 
-    /// How far clocks may differ, or be stepped, without causing a gap.
-    static let clockToleranceMicroseconds: Int64 = 1_000_000
     /// How far apart in time the acknowledging replicas may apply a write: the longest default write timeout.
     static let writeSpreadMicroseconds: Int64 = 5_000_000
     /// How much of the archive before its base backup a restore may read.

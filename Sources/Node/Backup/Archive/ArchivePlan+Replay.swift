@@ -1,3 +1,4 @@
+import Archiving
 import Cluster
 import DataModel
 import Environment
@@ -5,13 +6,6 @@ import Primitives
 import Storage
 
 extension ArchivePlan {
-    /// Which mutations of a table are replayed from one node's segments.
-    private struct Filter {
-        let tokens: TokenRanges
-        let incarnation: UInt64
-        var cutoffs: [ArchivedTruncation.Cutoff] = []
-    }
-
     private typealias Loss = (hole: ArchiveCoverage.Hole, problem: String)
 
     /// Passes the archived mutations of some tables and token ranges to `apply`, with their original table IDs. Each
@@ -21,24 +15,24 @@ extension ArchivePlan {
     /// - Throws: if the other replicas do not cover those segments.
     @discardableResult
     func replay(
-        _ repository: BackupRepository, tables wanted: [UUID: TokenRanges], _ apply: ([[UInt8]]) async throws -> Void
+        _ repository: BackupRepository, tables wanted: [UUID: TokenRanges], _ apply: (ReplayBatch) async throws -> Void
     ) async throws -> [String] {
-        var filters: [UUID: Filter] = [:]
-        for table in catalog.tables {
-            filters[table.id] = wanted[table.id].map { Filter(tokens: $0, incarnation: table.incarnation) }
-        }
+        var filter: ReplayFilter = ReplayFilter(catalog.tables, wanted: wanted, times: times)
         var losses: [Loss] = []
         for source in sources where source.segmentsEnd > source.keys.start {
-            for table in tables { filters[table.id]?.cutoffs = table.cutoffs.filter { $0.node == source.keys.node } }
-            losses += try await replay(source, filters, repository, apply)
+            for table in tables {
+                let own: [ArchivedTruncation.Cutoff] = table.cutoffs.filter { $0.node == source.keys.node }
+                filter.setCutoffs(own.map { ($0.tokens, $0.microseconds) }, of: table.id)
+            }
+            losses += try await replay(source, filter, repository, apply)
         }
         try await requireCoverage(despite: losses, repository)
         return losses.map(\.problem)
     }
 
     private func replay(
-        _ source: Source, _ filters: [UUID: Filter], _ repository: BackupRepository,
-        _ apply: ([[UInt8]]) async throws -> Void
+        _ source: Source, _ filter: ReplayFilter, _ repository: BackupRepository,
+        _ apply: (ReplayBatch) async throws -> Void
     ) async throws -> [Loss] {
         let needed: Range<Int64> = ((source.keys.start + 1)..<(source.segmentsEnd + 1)).clamped(to: times)
         let segments: [(span: Range<Int64>, object: StoredObject)] = try await repository.list(source.keys.folder)
@@ -56,19 +50,19 @@ extension ArchivePlan {
             next = span.upperBound
             var segment: ArchiveSegment
             do {
-                segment = try await ArchiveSegment.read(object, in: repository)
+                segment = try await ArchivePlan.segment(object, in: repository)
             } catch {
                 guard BackupError(error).kind == .corrupt else { throw error }
                 losses.append((ArchiveCoverage.Hole(node: source.keys.node, span: span), "\(error)"))
                 continue
             }
             while true {
-                let mutations: [[UInt8]]
+                let batch: ReplayBatch
                 do {
-                    guard let records = try segment.nextBlock() else { break }
-                    mutations = try records.filter { try isReplayed($0, filters) }.map(\.mutation)
+                    guard let selected = try filter.nextBatch(of: &segment) else { break }
+                    batch = selected
                 } catch { throw repository.corrupt(object.key, "is malformed (\(error))") }
-                if !mutations.isEmpty { try await apply(mutations) }
+                if !batch.isEmpty { try await apply(batch) }
                 try Task.checkCancellation()
                 await Task.yield()
             }
@@ -77,13 +71,17 @@ extension ArchivePlan {
         return losses
     }
 
-    private func isReplayed(_ record: ArchiveSegment.Record, _ filters: [UUID: Filter]) throws(DecodingError) -> Bool {
-        let mutation: [UInt8] = record.mutation
-        let head: MutationReader = try MutationReader(mutation.span.bytes)
-        let token: Token = head.token
-        guard times.contains(record.microseconds), let filter = filters[head.table] else { return false }
-        return filter.incarnation == record.incarnation && filter.tokens.contains(token)
-            && !filter.cutoffs.contains { record.microseconds < $0.microseconds && $0.tokens.contains(token) }
+    private static func segment(_ object: StoredObject, in repository: BackupRepository) async throws -> ArchiveSegment
+    {
+        try await repository.retrying {
+            do {
+                return try await ArchiveSegment(try await repository.get(object.key, object.byteCount), key: object.key)
+            } catch ArchiveSegment.Defect.wrongChecksum {
+                throw repository.corrupt(object.key, "has a wrong checksum")
+            } catch ArchiveSegment.Defect.unknownFormat {
+                throw repository.corrupt(object.key, "has an unknown format")
+            }
+        }
     }
 
     private func requireCoverage(despite losses: [Loss], _ repository: BackupRepository) async throws {

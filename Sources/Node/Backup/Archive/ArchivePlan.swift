@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import Cluster
 import DataModel
 import Environment
@@ -44,7 +45,7 @@ struct ArchivePlan: Sendable {
     ) async throws -> ArchivePlan {
         let refusal: String = "The \(scope) cannot be restored as of \(ArchiveLog.text(time))"
         let advice: String = "SHOW BACKUPS lists the times that can be restored."
-        guard time <= repository.host.time.wallMicroseconds + ArchiveLog.clockToleranceMicroseconds else {
+        guard time <= repository.host.time.wallMicroseconds + ArchiveBuffer.clockToleranceMicroseconds else {
             throw BackupError.invalid("\(refusal): that is in the future.")
         }
         let backups: [BackupManifest] = try await repository.candidates(backup, holding: nil)

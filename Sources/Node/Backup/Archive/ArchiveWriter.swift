@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import Cluster
 import Coordination
 import DataModel
@@ -161,7 +162,9 @@ final class ArchiveWriter: @unchecked Sendable {
         #endif
         definitions = definitions.suffix(1)
         definitionsLostFrom = metadataFault == nil ? .max : drained
-        if batch.latest > context.now + ArchiveLog.clockToleranceMicroseconds { fault = fault ?? "clock was set back" }
+        if batch.latest > context.now + ArchiveBuffer.clockToleranceMicroseconds {
+            fault = fault ?? "clock was set back"
+        }
         if let fault {
             for index in definitions.indices { definitions[index].version.microseconds = now }
             return leaveGap(.clock, "The node's \(fault), so its writes cannot be dated.")
@@ -180,7 +183,7 @@ final class ArchiveWriter: @unchecked Sendable {
     private func clockFault(_ now: Int64, _ nanoseconds: UInt64) -> String? {
         let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
         let step: Int64 = abs(now - reading.microseconds - elapsed)
-        if step > ArchiveLog.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
+        if step > ArchiveBuffer.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
         return context.coordination.parts.clock.data.standing.fault
     }
 

@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import Cluster
 import DataModel
 import Primitives
@@ -44,7 +45,7 @@ struct ArchivedTruncation {
             if TokenRanges(recorded.filter { $0.node == node }.map(\.tokens)) == .all { return true }
             guard let chain = chain(of: node, coverage) else { return true }
             return chain.end < min(time, first + BackupPlan.truncationMicroseconds)
-                || chain.first.keys.start > first - ArchiveLog.clockToleranceMicroseconds
+                || chain.first.keys.start > first - ArchiveBuffer.clockToleranceMicroseconds
         }
     }
 

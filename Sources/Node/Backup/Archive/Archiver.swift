@@ -1,3 +1,4 @@
+import Archiving
 package import Cluster
 import Coordination
 package import DataModel
@@ -129,7 +130,7 @@ package final class Archiver: @unchecked Sendable {
     private func makeWriter(_ schedule: BackupSchedule, _ metadata: ClusterMetadata) -> ArchiveWriter {
         var origin: ArchiveLog.Origin = isUploading ? .scheduled : .restarted
         var start: Int64 = context.now
-        if let end = stoppedAt[schedule.archiveID], end <= start + ArchiveLog.clockToleranceMicroseconds / 2 {
+        if let end = stoppedAt[schedule.archiveID], end <= start + ArchiveBuffer.clockToleranceMicroseconds / 2 {
             (origin, start) = (.continued, end)
         } else if metadata.member(context.local) == nil {
             origin = .joined

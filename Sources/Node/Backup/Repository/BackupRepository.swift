@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import DataModel
 import Environment
 import Primitives
@@ -95,7 +96,7 @@ struct BackupRepository: Sendable {
     @discardableResult
     func put(_ key: String, _ bytes: [UInt8]) async throws -> BackupObject {
         try await retrying { try await store.put(path(key), bytes) }
-        return BackupObject(key: key, byteCount: bytes.count, crc32c: await BackupRepository.checksum(bytes))
+        return BackupObject(key: key, byteCount: bytes.count, crc32c: await Checksum.yieldingCRC32C(bytes))
     }
 
     func beginUpload(_ key: String, byteCount: Int) async throws -> any ObjectUpload {
@@ -139,7 +140,7 @@ struct BackupRepository: Sendable {
             let count: Int = min(BackupRepository.readByteCount, object.byteCount - offset)
             try await throttle?.acquire(count)
             let bytes: [UInt8] = try await get(object.key, count, at: offset)
-            checksum = await BackupRepository.checksum(bytes, seed: checksum)
+            checksum = await Checksum.yieldingCRC32C(bytes, seed: checksum)
             try await take(bytes, offset)
         }
         guard checksum == object.crc32c else { throw corrupt(object.key, "has a wrong checksum") }
@@ -148,7 +149,7 @@ struct BackupRepository: Sendable {
     func read(_ object: BackupObject) async throws -> [UInt8] {
         try await retrying {
             let bytes: [UInt8] = try await getOnce(object.key, object.byteCount)
-            guard await BackupRepository.checksum(bytes) == object.crc32c else {
+            guard await Checksum.yieldingCRC32C(bytes) == object.crc32c else {
                 throw corrupt(object.key, "has a wrong checksum")
             }
             return bytes
@@ -170,25 +171,13 @@ struct BackupRepository: Sendable {
         }
     }
 
-    /// Computes a CRC-32C, yielding between chunks so that the loop can serve requests.
-    static func checksum(_ bytes: [UInt8], seed: UInt32 = 0) async -> UInt32 {
-        let step: Int = 256 << 10
-        var checksum: UInt32 = seed
-        for start in stride(from: 0, to: bytes.count, by: step) {
-            if start > 0 { await Task.yield() }
-            checksum = Checksum.crc32c(
-                bytes.span.bytes.extracting(start..<min(bytes.count, start + step)), seed: checksum)
-        }
-        return checksum
-    }
-
     // MARK: JSON documents
 
     @discardableResult
     func put(_ key: String, document: some Report) async throws -> BackupObject {
         let envelope: JSONValue = .record([
             "version": .integer(BackupRepository.version),
-            "crc32c": .integer(Int(await BackupRepository.checksum(document.bytes))), "content": document.json,
+            "crc32c": .integer(Int(await Checksum.yieldingCRC32C(document.bytes))), "content": document.json,
         ])
         let bytes: [UInt8] = Array(envelope.compactText.utf8)
         guard bytes.count <= JSONValue.maximumByteCount else {
@@ -216,7 +205,7 @@ struct BackupRepository: Sendable {
         guard envelope["version"].integerValue == BackupRepository.version else {
             throw corrupt(key, "has an unknown format version; a later release may have written it")
         }
-        let checksum: UInt32 = await BackupRepository.checksum(Array(envelope["content"].compactText.utf8))
+        let checksum: UInt32 = await Checksum.yieldingCRC32C(Array(envelope["content"].compactText.utf8))
         guard envelope["crc32c"].integerValue == checksum else { throw corrupt(key, "has a wrong checksum") }
         do { return try Value(json: envelope["content"]) } catch { throw corrupt(key, "is malformed (\(error))") }
     }

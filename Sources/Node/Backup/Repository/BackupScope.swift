@@ -32,10 +32,14 @@ package enum BackupScope: Hashable, Report, CustomStringConvertible {
 
     package init(json: JSONValue) throws(MalformedReport) {
         guard case .array(let names) = json, names.count <= 2 else { throw MalformedReport("The scope is invalid.") }
+        self.init(names: names.map(\.plainText))
+    }
+
+    init(names: [String]) {
         switch names.count {
         case 0: self = .cluster
-        case 1: self = .keyspace(names[0].plainText)
-        default: self = .table(keyspace: names[0].plainText, name: names[1].plainText)
+        case 1: self = .keyspace(names[0])
+        default: self = .table(keyspace: names[0], name: names[1])
         }
     }
 }

@@ -1,4 +1,5 @@
 import Administration
+import Archiving
 import Cluster
 import Coordination
 import DataModel
@@ -102,11 +103,11 @@ struct NodeRestore {
             if !rest.isEmpty { (wanted[id], targets[id]) = (rest, table.id) }
         }
         if wanted.isEmpty { return }
-        let warnings: [String] = try await archive.replay(task.repository, tables: wanted) { mutations in
-            let byteCount: Int = mutations.reduce(0) { $0 + $1.count }
+        let warnings: [String] = try await archive.replay(task.repository, tables: wanted) { batch in
+            let byteCount: Int = batch.byteCount
             try await task.throttle.acquire(byteCount)
             ledger.downloadedByteCount &+= byteCount
-            try await context.staging.whileStaged(task.job.id) { try await apply(mutations, to: targets) }
+            try await context.staging.whileStaged(task.job.id) { try await apply(batch, to: targets) }
         }
         ledger.archiveWarnings += warnings
         // Staging tables bypass the commit log.
@@ -114,25 +115,11 @@ struct NodeRestore {
         for (table, _, tokens) in tables { ledger.replayed[table.id] = tokens }
     }
 
-    private func apply(_ mutations: [[UInt8]], to targets: [UUID: UUID]) async throws {
-        let replica: NodeReplica = context.coordination.replica
-        var batches: [[[UInt8]]] = replica.shards.map { _ in [] }
-        for mutation in mutations {
-            let head: MutationReader = try MutationReader(mutation.span.bytes)
-            guard let id = targets[head.table]?.bytes else {
-                throw BackupError.corrupt("The archive returned a write to another table.")
-            }
-            // This cluster may have a lower limit than the one that wrote the archive.
-            batches[replica.slices.shard(of: head.token)] += try MutationSplitter.split(
-                id + mutation.dropFirst(id.count), byteLimit: replica.mutationLimit)
-        }
-        for (index, batch) in batches.enumerated() where !batch.isEmpty {
-            try await replica.run(on: index) { shard in
-                for (count, mutation) in batch.enumerated() {
-                    try await shard.apply(mutation, WriteTicket(.import))
-                    if count % 64 == 63 { await Task.yield() }
-                }
-            }
+    private func apply(_ batch: ReplayBatch, to targets: [UUID: UUID]) async throws {
+        do {
+            try await batch.apply(to: targets, on: context.coordination.replica)
+        } catch is ReplayBatch.UnknownTable {
+            throw BackupError.corrupt("The archive returned a write to another table.")
         }
     }
 }

@@ -1,3 +1,4 @@
+import Archiving
 import DataModel
 import Environment
 import Primitives
@@ -66,8 +67,6 @@ struct ArchiveVerifier {
         let throttle: ByteThrottle = ByteThrottle(
             bytesPerSecond: run.request.bytesPerSecond, pacing: .bursty, time: repository.host.time)
         let tables: [UUID: TokenRanges] = plan.catalog.tables.reduce(into: [:]) { $0[$1.id] = .all }
-        return try await plan.replay(repository, tables: tables) {
-            try await throttle.acquire($0.reduce(0) { $0 + $1.count })
-        }
+        return try await plan.replay(repository, tables: tables) { try await throttle.acquire($0.byteCount) }
     }
 }

@@ -3,6 +3,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Environment
+import LiveImport
 import SimulatedHost
 import Simulation
 import Storage

@@ -1,8 +1,7 @@
 import Primitives
 import Testing
 
-@testable import AdminService
-@testable import NodeCore
+@testable import NodeMetrics
 
 @Suite struct MetricsWriterTests {
     private func text(_ body: (inout MetricsWriter) -> Void) -> String {

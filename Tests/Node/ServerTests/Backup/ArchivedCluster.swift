@@ -9,6 +9,7 @@ import Simulation
 import Synchronization
 import Testing
 
+@testable import Archiving
 @testable import Backup
 @testable import NodeCore
 

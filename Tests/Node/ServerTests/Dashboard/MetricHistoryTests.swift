@@ -2,6 +2,7 @@ import Primitives
 import Testing
 
 @testable import AdminService
+@testable import NodeMetrics
 
 @Suite struct MetricHistoryTests {
     private func sample(_ seconds: UInt64, _ value: UInt64 = 1) -> MetricSample {

@@ -1,13 +1,13 @@
-import Primitives
+package import Primitives
 
 /// A column of the metric history. The order is stored (docs/formats/history.md): add new cases at the end.
-enum HistoryMetric: Int, CaseIterable, Sendable {
+package enum HistoryMetric: Int, CaseIterable, Sendable {
     case duration, reads, writes, scans, serialReads, conditionalWrites, timeouts, unavailables, failures, cpuTime
     case readLatency, writeLatency, connections, memory, freeDisk, pendingCompactions, hints, repairCoverage
     case refusesClients
 
     /// The name in JSON, with the unit.
-    var name: String {
+    package var name: String {
         switch self {
         case .duration: "duration_ms"
         case .reads: "reads"
@@ -32,7 +32,7 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
     }
 
     /// Combines the values of two intervals. Counts add up; a gauge keeps its worst value, so that spikes stay visible.
-    func combine(_ first: UInt64, _ second: UInt64) -> UInt64 {
+    package func combine(_ first: UInt64, _ second: UInt64) -> UInt64 {
         switch self {
         case .duration, .reads, .writes, .scans, .serialReads, .conditionalWrites, .timeouts, .unavailables, .failures,
             .cpuTime:
@@ -45,18 +45,18 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
 }
 
 /// What one node measured in one interval.
-struct MetricSample: Sendable, Equatable {
+package struct MetricSample: Sendable, Equatable {
     /// The start of the interval, since the Unix epoch.
-    var seconds: UInt64
+    package var seconds: UInt64
     /// By metric; nil where nothing was measured.
-    private(set) var values: [UInt64?] = Array(repeating: nil, count: HistoryMetric.allCases.count)
+    package private(set) var values: [UInt64?] = Array(repeating: nil, count: HistoryMetric.allCases.count)
 
-    init(seconds: UInt64) {
+    package init(seconds: UInt64) {
         self.seconds = seconds
     }
 
     /// Skips metrics from later releases.
-    init(from reader: inout ByteReader) throws(DecodingError) {
+    package init(from reader: inout ByteReader) throws(DecodingError) {
         seconds = try reader.readUnsignedVint()
         for index in 0..<Int(try reader.readUInt8()) {
             let stored: UInt64 = try reader.readUnsignedVint()
@@ -64,30 +64,30 @@ struct MetricSample: Sendable, Equatable {
         }
     }
 
-    subscript(metric: HistoryMetric) -> UInt64? {
+    package subscript(metric: HistoryMetric) -> UInt64? {
         get { values[metric.rawValue] }
         set { values[metric.rawValue] = newValue }
     }
 
-    mutating func add(_ other: MetricSample) {
+    package mutating func add(_ other: MetricSample) {
         for metric in HistoryMetric.allCases {
             guard let value: UInt64 = other[metric] else { continue }
             self[metric] = self[metric].map { metric.combine($0, value) } ?? value
         }
     }
 
-    func write(to writer: inout ByteWriter) {
+    package func write(to writer: inout ByteWriter) {
         writer.writeUnsignedVint(seconds)
         writer.write(UInt8(values.count))
         for value in values { writer.writeUnsignedVint(value.map { $0 &+ 1 } ?? 0) }
     }
 
-    static func write(_ samples: [MetricSample], to writer: inout ByteWriter) {
+    package static func write(_ samples: [MetricSample], to writer: inout ByteWriter) {
         writer.write(UInt16(samples.count))
         for sample in samples { sample.write(to: &writer) }
     }
 
-    static func readList(from reader: inout ByteReader) throws(DecodingError) -> [MetricSample] {
+    package static func readList(from reader: inout ByteReader) throws(DecodingError) -> [MetricSample] {
         var samples: [MetricSample] = []
         for _ in 0..<(try reader.readUInt16()) { samples.append(try MetricSample(from: &reader)) }
         return samples

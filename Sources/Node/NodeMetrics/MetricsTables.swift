@@ -1,23 +1,19 @@
-import Cluster
-import DataModel
-import Environment
-import NodeCore
-import Primitives
-import Query
-import Storage
+package import DataModel
+package import Primitives
+package import Storage
 
 /// The storage figures for `/metrics`, gathered with one visit to each shard.
-struct MetricsNumbers: Sendable {
-    let statistics: [TableStatistics]
+package struct MetricsNumbers: Sendable {
+    package let statistics: [TableStatistics]
     // Separate arrays, so that writing one metric family does not touch the memory of the others.
     let readNanoseconds: [LogHistogram]
     let rangeNanoseconds: [LogHistogram]
     let writeNanoseconds: [LogHistogram]
     let filesPerRead: [LogHistogram]
     let pending: [UUID: Int]
-    let work: [ShardWork]
+    package let work: [ShardWork]
 
-    init(
+    package init(
         _ tables: (statistics: [TableStatistics], meters: [TableMeters]), pending: [UUID: Int], work: [ShardWork]
     ) {
         self.statistics = tables.statistics
@@ -32,21 +28,20 @@ struct MetricsNumbers: Sendable {
 
 /// The metric labels of the tables in one schema epoch. Cached between scrapes, because sorting and quoting the names
 /// of a thousand tables takes longer than everything else.
-struct MetricsLabels: Sendable {
-    let epoch: UInt64
-    let ids: [UUID]
+package struct MetricsLabels: Sendable {
+    package let epoch: UInt64
+    package let ids: [UUID]
     let labels: [MetricsWriter.Labels]
 
-    init(_ metadata: ClusterMetadata) {
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(metadata.schema))
-        epoch = metadata.schema.epoch
+    package init(_ tables: [TableDefinition], epoch: UInt64) {
+        self.epoch = epoch
         ids = tables.map(\.id)
         labels = tables.map { MetricsWriter.Labels(["keyspace": $0.keyspace, "table": $0.name]) }
     }
 }
 
 /// Writes the per-table metrics of `/metrics`.
-enum MetricsTables {
+package enum MetricsTables {
     private typealias Value = @Sendable (TableStatistics) -> Int
 
     private static let gauges: [(StaticString, StaticString, Value)] = [
@@ -85,7 +80,7 @@ enum MetricsTables {
     ]
 
     /// Writes the metrics, calling `pause` after each family so that client requests can run.
-    static func write(
+    package static func write(
         _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: MetricsNumbers, pause: () async -> Void
     ) async {
         let families: [(name: StaticString, help: StaticString, kind: MetricsWriter.Kind, value: Value)] =
@@ -118,7 +113,7 @@ enum MetricsTables {
         return values
     }
 
-    static func writeCache(_ writer: inout MetricsWriter, _ work: [ShardWork]) {
+    package static func writeCache(_ writer: inout MetricsWriter, _ work: [ShardWork]) {
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         writer.family("martlet_block_cache_bytes", .gauge, "Block cache size.")
         writer.sample(.none, sum(\.cacheByteCount))

@@ -1,21 +1,21 @@
-import Primitives
+package import Primitives
 
 /// A day of one node's samples and events, in bounded space. A pure value.
 ///
 /// Every sample is added to each tier. An interval in which the node did not run has no sample, which distinguishes an
 /// outage from idleness. Tiers are bounded by count and not by age, so a clock jump deletes nothing.
-struct MetricHistory: Sendable, Equatable {
-    struct Tier: Sendable {
-        let stepSeconds: UInt64
-        let spanSeconds: UInt64
+package struct MetricHistory: Sendable, Equatable {
+    package struct Tier: Sendable {
+        package let stepSeconds: UInt64
+        package let spanSeconds: UInt64
 
         /// Includes the interval that is still being filled.
         var capacity: Int { Int(spanSeconds / stepSeconds) + 1 }
     }
 
-    static let sampleSeconds: UInt64 = 5
-    static let spanSeconds: UInt64 = 86_400
-    static let tiers: [Tier] = [
+    package static let sampleSeconds: UInt64 = 5
+    package static let spanSeconds: UInt64 = 86_400
+    package static let tiers: [Tier] = [
         Tier(stepSeconds: sampleSeconds, spanSeconds: 900), Tier(stepSeconds: 30, spanSeconds: 7_200),
         Tier(stepSeconds: 300, spanSeconds: spanSeconds),
     ]
@@ -25,14 +25,14 @@ struct MetricHistory: Sendable, Equatable {
 
     /// By tier, in the order of recording.
     private var series: [[MetricSample]] = MetricHistory.tiers.map { _ in [] }
-    private(set) var events: [HistoryEvent] = []
+    package private(set) var events: [HistoryEvent] = []
     /// The newest sample, not merged with one recorded for the same interval before the clock was set back.
-    private(set) var latest: MetricSample?
+    package private(set) var latest: MetricSample?
 
-    init() {}
+    package init() {}
 
     /// Decodes the body of the history file (docs/formats/history.md).
-    init(bytes: [UInt8]) throws(DecodingError) {
+    package init(bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         guard try reader.readUInt8() == Self.version else {
             throw .invalid(offset: 0, what: "an unknown version of the metric history")
@@ -44,7 +44,7 @@ struct MetricHistory: Sendable, Equatable {
         for event in try HistoryEvent.readList(from: &reader) { add(event) }
     }
 
-    var bytes: [UInt8] {
+    package var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         writer.write(Self.version)
         for samples in series { MetricSample.write(samples, to: &writer) }
@@ -52,7 +52,7 @@ struct MetricHistory: Sendable, Equatable {
         return writer.array()
     }
 
-    mutating func add(_ sample: MetricSample) {
+    package mutating func add(_ sample: MetricSample) {
         for (index, tier) in Self.tiers.enumerated() {
             var aligned: MetricSample = sample
             aligned.seconds -= sample.seconds % tier.stepSeconds
@@ -66,7 +66,7 @@ struct MetricHistory: Sendable, Equatable {
         }
     }
 
-    mutating func add(_ event: HistoryEvent) {
+    package mutating func add(_ event: HistoryEvent) {
         if events.count(where: { $0.kind == event.kind }) == Self.eventLimit,
             let oldest: Int = events.firstIndex(where: { $0.kind == event.kind })
         {
@@ -76,7 +76,7 @@ struct MetricHistory: Sendable, Equatable {
     }
 
     /// Returns the samples of the tier with this step, from the one that contains `since`; none for an unknown step.
-    func samples(stepSeconds: UInt64, since: UInt64) -> [MetricSample] {
+    package func samples(stepSeconds: UInt64, since: UInt64) -> [MetricSample] {
         guard let index: Int = Self.tiers.firstIndex(where: { $0.stepSeconds == stepSeconds }) else { return [] }
         // After the clock is set back, earlier samples are in the future. They reappear if it is corrected.
         let end: UInt64 = series[index].last?.seconds ?? 0

@@ -1,5 +1,4 @@
 import Cluster
-import Environment
 import Primitives
 
 /// The mutations that one node applied in a span of time (docs/formats/archive.md).
@@ -7,7 +6,12 @@ import Primitives
 ///     segment := magic u32 · version u8 · block* · CRC-32C u32
 ///     block   := original length u32 · stored length u32 · LZ4 of record*
 ///     record  := arrival time i64 · table incarnation vint · length vint · mutation
-struct ArchiveSegment {
+package struct ArchiveSegment {
+    package enum Defect: Error {
+        case wrongChecksum
+        case unknownFormat
+    }
+
     struct Record {
         let microseconds: Int64
         let incarnation: UInt64
@@ -19,10 +23,6 @@ struct ArchiveSegment {
 
     private static let header: [UInt8] = Array("MLAR".utf8) + [1]
     static let maximumBlockByteCount: Int = 256 << 20
-
-    private init(bytes: [UInt8]) {
-        self.bytes = bytes
-    }
 
     // MARK: Writing
 
@@ -44,7 +44,7 @@ struct ArchiveSegment {
     }
 
     /// Consumes the blocks one by one, so that they are not in memory twice.
-    static func encode(_ blocks: inout [[UInt8]], key: String) async -> [UInt8] {
+    package static func encode(_ blocks: inout [[UInt8]], key: String) async -> [UInt8] {
         var bytes: [UInt8] = header
         bytes.reserveCapacity(blocks.reduce(header.count + 4) { $0 + $1.count })
         blocks.reverse()
@@ -59,24 +59,21 @@ struct ArchiveSegment {
 
     /// The key encodes the time span, so the checksum covers it too.
     private static func checksum(_ bytes: [UInt8], key: String) async -> [UInt8] {
-        let seed: UInt32 = await BackupRepository.checksum(Array(key.utf8))
-        let checksum: UInt32 = await BackupRepository.checksum(bytes, seed: seed)
+        let seed: UInt32 = await Checksum.yieldingCRC32C(Array(key.utf8))
+        let checksum: UInt32 = await Checksum.yieldingCRC32C(bytes, seed: seed)
         return [24, 16, 8, 0].map { (shift: UInt32) in UInt8(truncatingIfNeeded: checksum >> shift) }
     }
 
     // MARK: Reading
 
-    static func read(_ object: StoredObject, in repository: BackupRepository) async throws -> ArchiveSegment {
-        try await repository.retrying {
-            var bytes: [UInt8] = try await repository.get(object.key, object.byteCount)
-            let stored: [UInt8] = bytes.suffix(4)
-            bytes.removeLast(stored.count)
-            guard await checksum(bytes, key: object.key) == stored else {
-                throw repository.corrupt(object.key, "has a wrong checksum")
-            }
-            guard bytes.starts(with: header) else { throw repository.corrupt(object.key, "has an unknown format") }
-            return ArchiveSegment(bytes: bytes)
-        }
+    /// Checks the stored bytes of a segment.
+    package init(_ object: consuming [UInt8], key: String) async throws(Defect) {
+        var bytes: [UInt8] = object
+        let stored: [UInt8] = bytes.suffix(4)
+        bytes.removeLast(stored.count)
+        guard await ArchiveSegment.checksum(bytes, key: key) == stored else { throw .wrongChecksum }
+        guard bytes.starts(with: ArchiveSegment.header) else { throw .unknownFormat }
+        self.bytes = bytes
     }
 
     /// Returns the records of the next block, or nil at the end.

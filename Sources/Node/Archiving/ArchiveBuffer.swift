@@ -1,21 +1,21 @@
-import Cluster
+package import Cluster
 import DataModel
-import Primitives
-import Storage
+package import Primitives
+package import Storage
 import Synchronization
 
 /// Buffers the changes to one schedule's tables until they are uploaded. Safe to use from any loop.
 ///
 /// Each shard has its own lane, whose lock is contended only when the buffer is drained. A write never waits for space:
 /// a lane that finds the buffer full drops everything until the next drain, and records when the loss started.
-final class ArchiveBuffer: Sendable {
-    struct Batch {
-        var blocks: [[UInt8]] = []
-        var events: [ArchiveEvent] = []
+package final class ArchiveBuffer: Sendable {
+    package struct Batch {
+        package var blocks: [[UInt8]] = []
+        package var events: [ArchiveEvent] = []
         /// The time of the first change that was dropped; `.max` if none was.
-        var lostFrom: Int64 = .max
+        package var lostFrom: Int64 = .max
         /// An upper bound on the times of the changes.
-        var latest: Int64 = 0
+        package var latest: Int64 = 0
     }
 
     private struct State: ~Copyable {
@@ -33,7 +33,7 @@ final class ArchiveBuffer: Sendable {
     }
 
     /// Signaled when an upload should start ahead of its timer.
-    let due: AsyncSignal = AsyncSignal()
+    package let due: AsyncSignal = AsyncSignal()
     private let lanes: [Lane]
     private let clock: DataClock
     /// Compressed bytes, including those that are being uploaded.
@@ -42,16 +42,18 @@ final class ArchiveBuffer: Sendable {
     /// Tests lower it.
     let byteLimit: Atomic<Int> = Atomic(32 << 20)
 
+    /// How far clocks may differ, or be stepped, without causing a gap.
+    package static let clockToleranceMicroseconds: Int64 = 1_000_000
     private static let blockByteCount: Int = 64 << 10
     private static let segmentByteCount: Int = 4 << 20
     private static let maximumEventCount: Int = 16_384
 
-    init(shardCount: Int, clock: DataClock) {
+    package init(shardCount: Int, clock: DataClock) {
         self.lanes = (0..<shardCount).map { _ in Lane() }
         self.clock = clock
     }
 
-    func setTables(_ tables: Set<UUID>) {
+    package func setTables(_ tables: Set<UUID>) {
         for lane in lanes {
             lane.state.withLock { state in
                 state.tables = tables
@@ -90,7 +92,7 @@ final class ArchiveBuffer: Sendable {
             state.batch.events.append(
                 ArchiveEvent(
                     kind: kind, microseconds: now, table: table.id,
-                    name: .table(keyspace: table.keyspace, name: table.name),
+                    names: [table.keyspace, table.name],
                     tokens: ShardSlices(count: lanes.count).tokens(of: shard), stamp: stamp))
             return true
         }
@@ -99,13 +101,13 @@ final class ArchiveBuffer: Sendable {
 
     /// Removes and returns all changes. Later changes get times after `microseconds`. The blocks count against the
     /// limit until they are released.
-    func drain(through microseconds: Int64) -> Batch {
+    package func drain(through microseconds: Int64) -> Batch {
         var all: Batch = Batch()
         for lane in lanes {
             let batch: Batch = lane.state.withLock { state in
                 if !state.records.isEmpty { _ = seal(&state) }
                 let batch: Batch = state.batch
-                let isSetBack: Bool = batch.latest > clock.current + ArchiveLog.clockToleranceMicroseconds
+                let isSetBack: Bool = batch.latest > clock.current + ArchiveBuffer.clockToleranceMicroseconds
                 state.batch = Batch(latest: max(microseconds + 1, isSetBack ? 0 : batch.latest))
                 return batch
             }
@@ -118,7 +120,7 @@ final class ArchiveBuffer: Sendable {
         return all
     }
 
-    func release(_ byteCount: Int) { takenByteCount.subtract(byteCount, ordering: .relaxed) }
+    package func release(_ byteCount: Int) { takenByteCount.subtract(byteCount, ordering: .relaxed) }
 
     /// Compresses a lane's records into a block. Returns whether an upload is due.
     private func seal(_ state: inout State) -> Bool {

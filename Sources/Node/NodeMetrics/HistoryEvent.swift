@@ -1,25 +1,29 @@
-import CQL
-import Cluster
+package import CQL
+package import Cluster
 import DataModel
 import Environment
-import Primitives
+package import Primitives
 
 /// A change observed by a node, which the dashboard marks on its time axis.
-struct HistoryEvent: Sendable, Hashable {
+package struct HistoryEvent: Sendable, Hashable {
     /// The raw value is stored, and the name is shown in JSON.
-    enum Kind: UInt8, Sendable {
+    package enum Kind: UInt8, Sendable {
         case started, stopped, stalled, down, up, ring, schema
     }
 
-    var seconds: UInt64
-    let kind: Kind
+    package var seconds: UInt64
+    package let kind: Kind
     /// The host ID of the affected node; empty for a schema change.
-    let subject: String
-    let text: String
+    package let subject: String
+    package let text: String
 
     private static let textByteLimit: Int = 255
 
-    static func write(_ events: [HistoryEvent], to writer: inout ByteWriter) {
+    package init(seconds: UInt64, kind: Kind, subject: String, text: String) {
+        (self.seconds, self.kind, self.subject, self.text) = (seconds, kind, subject, text)
+    }
+
+    package static func write(_ events: [HistoryEvent], to writer: inout ByteWriter) {
         writer.write(UInt16(events.count))
         for event in events {
             writer.writeUnsignedVint(event.seconds)
@@ -33,7 +37,7 @@ struct HistoryEvent: Sendable, Hashable {
     }
 
     /// Skips event kinds from later releases.
-    static func readList(from reader: inout ByteReader) throws(DecodingError) -> [HistoryEvent] {
+    package static func readList(from reader: inout ByteReader) throws(DecodingError) -> [HistoryEvent] {
         var events: [HistoryEvent] = []
         for _ in 0..<(try reader.readUInt16()) {
             let seconds: UInt64 = try reader.readUnsignedVint()
@@ -50,7 +54,7 @@ struct HistoryEvent: Sendable, Hashable {
         return String(decoding: try reader.readArray(byteCount), as: UTF8.self)
     }
 
-    static func text(of change: SchemaChange) -> String {
+    package static func text(of change: SchemaChange) -> String {
         let target: String =
             switch change.target {
             case .keyspace: "Keyspace \(change.keyspace)"
@@ -63,7 +67,7 @@ struct HistoryEvent: Sendable, Hashable {
     }
 
     /// Describes the change to a member's ring state or tokens; nil if there is none.
-    static func ringChange(from old: Member?, to member: Member) -> String? {
+    package static func ringChange(from old: Member?, to member: Member) -> String? {
         guard old?.state != member.state || (member.state == .normal && old?.tokens != member.tokens) else {
             return nil
         }

@@ -1,4 +1,3 @@
-import NodeCore
 package import Primitives
 
 /// Writes metrics in the Prometheus text format (version 0.0.4), directly as bytes.

@@ -1,0 +1,187 @@
+package import Administration
+import AntiEntropy
+import CQL
+package import CassandraFiles
+import Cluster
+import Coordination
+package import DataModel
+import Environment
+import NodeCore
+package import Primitives
+import Query
+package import Storage
+import Synchronization
+import TableFiles
+import Views
+
+/// The running node's cluster, as the target of an import.
+package final class LiveImportTarget: ImportTarget {
+    private struct BegunTable: Sendable {
+        /// Receives no files. It only detects whether the table was truncated or dropped since the import started.
+        let ingest: TableIngest
+        let hold: ImportHold
+        let startMicroseconds: Int64
+        /// Truncations with a greater stamp started after the import.
+        let truncation: Int64
+    }
+
+    private let begun: Mutex<[BegunTable]> = Mutex([])
+    private let parts: any ImportParts
+    private let writes: PartitionWrites
+    private static let timeoutMilliseconds: UInt32 = 10_000
+    /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
+    private static let attemptCount = 6
+    private static let firstPause: Duration = .milliseconds(250)
+
+    package init(_ parts: any ImportParts) {
+        self.parts = parts
+        self.writes = PartitionWrites(
+            node: parts.coordination.replica, writers: parts.coordination.shards.map(\.writes), host: parts.host)
+    }
+
+    private func schema() throws -> Schema {
+        guard let metadata = parts.metadata.current else {
+            throw AdminFailure.unavailable("The node has not joined a cluster yet.")
+        }
+        return metadata.schema
+    }
+
+    package func table(_ keyspace: String, _ name: String) throws -> TableDefinition? {
+        try schema().table(keyspace, name)
+    }
+    package func hasKeyspace(_ name: String) throws -> Bool { try schema().keyspace(name) != nil }
+    package var allowsCompactTables: Bool { (parts.metadata.current?.formats ?? .first) >= .compactTables }
+
+    package func make(_ table: TableDefinition) async throws {
+        let changes: SchemaChanges = parts.group.executors[0].node.schemaChanges
+        for piece in StatementSplitter.split(CreateStatementText.whole(table)).pieces {
+            var statement: Statement = try CQLParser.parse(piece.text).statement
+            var unsaid: Set<String> = table.id.high == 0 ? ["id"] : []
+            if table.options.compaction.isEmpty { unsaid.insert("compaction") }
+            // Skip indexes until the whole cluster supports them.
+            if case .createIndex = statement, (parts.metadata.current?.formats ?? .first) < .indexes { continue }
+            if !unsaid.isEmpty, case .createTable(let create) = statement {
+                statement = .createTable(create.reduced(keepsCompactStorage: true) { !unsaid.contains($0.name) })
+            }
+            do { _ = try await changes.apply(statement, keyspace: table.keyspace) } catch let error as CQLError {
+                throw AdminFailure.unavailable("The table could not be created: \(error.message).")
+            }
+        }
+    }
+
+    package func begin(_ table: UUID) async throws {
+        if begun.withLock({ $0.contains { $0.ingest.tableID == table } }) {
+            _ = try await ticket(for: table)
+            return
+        }
+        let start: Int64 = parts.coordination.parts.clock.next()
+        let truncation: Int64 = max(start, parts.coordination.parts.truncations.newest)
+        // A table that was just created, as by a concurrent import, is in the schema before storage has it.
+        let isApplied: Bool = await parts.coordination.parts.applied.wait(
+            for: try schema().epoch, within: .milliseconds(LiveImportTarget.timeoutMilliseconds),
+            on: parts.host.loops[0])
+        guard let ingest = try await TableIngest.begin(table, in: parts.engine, origin: .import) else {
+            guard isApplied else {
+                throw AdminFailure.unavailable(
+                    "The node has not applied the latest schema yet. Check its log, and import again.")
+            }
+            return try TableIngest.Outcome.gone.requireLive()
+        }
+        let hold: ImportHold = parts.importHold(of: table)
+        try await hold.begin()
+        begun.withLock {
+            $0.append(BegunTable(ingest: ingest, hold: hold, startMicroseconds: start, truncation: truncation))
+        }
+    }
+
+    package func end() async {
+        await ImportHold.end(begun.withLock { $0.map(\.hold) })
+        for table in begun.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
+    }
+
+    /// Dates rows at the start of the import, so that replicas reject them after any later truncation. Such a
+    /// truncation has removed the imported tombstones that cover them.
+    ///
+    /// - Throws: if the table has been truncated or dropped on this node since then.
+    private func ticket(for table: UUID) async throws -> WriteTicket {
+        let found: BegunTable? = begun.withLock { $0.first { $0.ingest.tableID == table } }
+        try await (found?.ingest.check() ?? .gone).requireLive()
+        let truncations: TruncationTimes = parts.coordination.parts.truncations
+        let limit: Int64 = found?.truncation ?? 0
+        if truncations.begun(table) > limit { try TableIngest.Outcome.truncated.requireLive() }
+        return WriteTicket(.import, truncation: min(limit, truncations.newest), madeAt: found?.startMicroseconds)
+    }
+
+    package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
+        guard let replication = parts.coordination.tables.find(table) else {
+            return try TableIngest.Outcome.gone.requireLive()
+        }
+        let hasFeed: Bool = parts.hasFeed(table)
+        let recordLimit: Int = parts.coordination.replica.mutationLimit
+        let limit: Int = hasFeed ? ChangeStamper.safeByteCount(within: recordLimit) : recordLimit
+        var mutations: [[UInt8]] = []
+        for piece in pieces { mutations += try MutationSplitter.split(piece.bytes, byteLimit: limit) }
+        if let large = mutations.first(where: { $0.count > limit }) {
+            throw AdminFailure.unavailable(
+                "A value of \(large.count) bytes exceeds the commit log's limit of \(limit), "
+                    + (hasFeed ? "with a change feed about a quarter" : "half") + " of commitlog_segment_size.")
+        }
+        let images: ImportImages? = ImportImages(of: table, byteLimit: limit, parts)
+        for round in images == nil ? [mutations] : ImportImages.rounds(of: mutations) {
+            try await send(round.map { PartitionWrite(mutation: $0, replication: replication) }, to: table, images)
+        }
+    }
+
+    private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
+        let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
+        var waiting: [PartitionWrite] = all
+        var pause: Duration = LiveImportTarget.firstPause
+        for attempt in 1...LiveImportTarget.attemptCount {
+            let ticket: WriteTicket = try await ticket(for: table)
+            var failures: [CoordinationFailure?]
+            do {
+                let changes: [PartitionWrite] =
+                    try await images?.attached(to: waiting, timeoutMilliseconds: timeout) ?? waiting
+                failures = await writes.write(changes, .quorum, .simple, ticket: ticket, timeoutMilliseconds: timeout)
+            } catch let failure as CoordinationFailure {
+                failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
+            }
+            guard let failure = failures.compactMap({ $0 }).first else { return }
+            try requireQuorumInReach(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
+            guard attempt < LiveImportTarget.attemptCount else {
+                throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })
+            }
+            waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
+            try await parts.host.time.sleep(for: pause)
+            pause = pause * 2
+        }
+    }
+
+    /// Explains a missing quorum: immediately if the cluster is too small for one, otherwise after the last attempt.
+    private func requireQuorumInReach(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
+        guard case .unavailable(_, let required, let alive) = failure else { return }
+        let nodeCount: Int = parts.metadata.current?.members.count { $0.state != .left } ?? required
+        guard nodeCount < required || isLastAttempt else { return }
+        let remedy: String =
+            nodeCount < required
+            ? "The cluster has too few nodes: add nodes, or lower the replication factor with ALTER KEYSPACE"
+            : "Start the nodes that are down, or check the keyspace's replication"
+        throw .unavailable(
+            "Cannot achieve consistency level QUORUM, which an import needs (replicas required: \(required), "
+                + "up: \(alive)). \(remedy). Then import again.")
+    }
+}
+
+extension TableIngest.Outcome {
+    /// Stops an import that would undo a TRUNCATE or a DROP.
+    package func requireLive() throws(AdminFailure) {
+        switch self {
+        case .live: return
+        case .truncated:
+            throw .unavailable(
+                "The table was truncated during the import. Import it again if its rows are still wanted.")
+        case .gone:
+            throw .unavailable("The table was dropped during the import. Import it again if its rows are still wanted.")
+        }
+    }
+}
