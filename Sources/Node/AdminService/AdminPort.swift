@@ -96,10 +96,16 @@ package final class AdminPort: NodeManagement {
         roles?.refuseWhileStale(catchUp)
     }
 
-    package func started(_ parts: Node.Parts, _ context: NodeContext, _ logs: NodeLog) async throws {
+    package var liveSettings: @Sendable () -> [String: String] {
+        { [settings = administration.settings] in settings.now.shown }
+    }
+
+    package var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] {
+        { [views = administration.views] table in try await views.viewRows(table) }
+    }
+
+    package func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
         try await administration.started(parts, logs)
-        context.liveSettings = { [settings = administration.settings] in settings.now.shown }
-        context.liveRows = { [views = administration.views] table in try await views.viewRows(table) }
     }
 
     package func beginHistory(of parts: Node.Parts) -> any BackgroundWork {

@@ -160,7 +160,7 @@ package final class ChangeCapture: @unchecked Sendable {
         let row: [UInt8] = encoder.mutation(change.span.bytes, record.layout, record.stamp, record.history, in: id)
         let position: LogPosition = try await replica.applyToStorage(row, to: log, WriteTicket(.repair)) {
             [self] () throws(ReplicaError) -> [Write] in
-            if let placementEpoch, placementEpoch != replica.admission.view?.placementEpoch { throw .otherPlacement }
+            if let placementEpoch, placementEpoch != replica.admission.view.placementEpoch { throw .otherPlacement }
             guard admits(record.stamp) else { throw .lateChange }
             return []
         }

@@ -28,8 +28,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
     let loop: any Loop
     let locks = PartitionLocks()
     private var seniority: RetrySeniority = RetrySeniority()
-    /// Set once, at start; nil in tests of one partition.
-    weak var resolver: TransactionResolver?
+    /// Bound by the resolver, which owns the coordinators of all shards. Returns nil once that has been released.
+    var resolver: LateBinding<() -> TransactionResolver?> = LateBinding()
 
     /// The maximum number of bytes read from a partition for one decision.
     static let readByteLimit = 256 << 20

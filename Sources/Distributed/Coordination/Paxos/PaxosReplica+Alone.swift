@@ -38,7 +38,7 @@ extension PaxosReplica {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
         if let placement, !placement.isCurrent(run.plan.set.fingerprint, request.table, token) { return nil }
         var ticket = WriteTicket(
-            .paxos, placementEpoch: shard.admission.view?.placementEpoch,
+            .paxos, placementEpoch: shard.admission.view.placementEpoch,
             truncation: shard.admission.truncations?.finished(request.table))
         ticket.isSoleReplica = true
         let now: UInt64 = shard.host.time.monotonicNanoseconds

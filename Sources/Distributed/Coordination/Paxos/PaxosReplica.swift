@@ -256,7 +256,7 @@ package final class PaxosReplica: @unchecked Sendable {
         // Its coordinator has not copied the rows; release 1.5 coordinators never do.
         if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
-        let watermark: Int64 = shard.repairWatermark?(target.id, token) ?? TokenSeconds.never
+        let watermark: Int64 = shard.repairWatermark(target.id, token)
         guard madeAt / 1_000_000 < watermark, watermark <= shard.trustedSeconds else { return false }
         guard age > margin else { throw .storage(.overloaded) }
         return true
@@ -395,7 +395,7 @@ package final class PaxosReplica: @unchecked Sendable {
         if state == stored.state, !renewsReceipt { return shard.store.log.lastPosition }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         // The next truncation must come after this state, even if the ballot's clock is ahead.
-        shard.admission.view?.clock.observe(state.floor.microseconds)
+        shard.admission.view.clock.observe(state.floor.microseconds)
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
         let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: grace)
         if state.accepted != stored.state.accepted { watch(state.accepted) }

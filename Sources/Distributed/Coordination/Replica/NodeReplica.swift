@@ -14,18 +14,10 @@ package final class NodeReplica: Sendable {
     /// Indexed by shard; empty if partition ownership never changes.
     private let handover: [HandoverWrites]
 
-    package init(
-        shards: [ReplicaShard], host: Host, truncations: TruncationTimes? = nil, handover: [HandoverWrites] = [],
-        missed: MissedWrites? = nil
-    ) {
-        for shard in shards {
-            shard.missed = missed
-            shard.admission.truncations = truncations
-            truncations?.publish(to: shard.admission.fence)
-        }
+    package init(shards: [ReplicaShard], host: Host, handover: [HandoverWrites] = []) {
         self.shards = shards
         self.handover = handover
-        self.truncations = truncations
+        self.truncations = shards[0].admission.truncations
         self.slices = ShardSlices(count: shards.count)
         self.host = host
     }
@@ -79,8 +71,8 @@ package final class NodeReplica: Sendable {
                 return
             }
             // This node may have lost a tombstone that covers the row. Self-healing allows for that only after a repair.
-            if let table = UUID(hint.mutation.span.bytes), let watermark = shard.repairWatermark?(table, token),
-                hint.createdMicroseconds / 1_000_000 < watermark
+            if let table = UUID(hint.mutation.span.bytes),
+                hint.createdMicroseconds / 1_000_000 < shard.repairWatermark(table, token)
             {
                 shard.missed?.note(table, token)
             }
@@ -92,7 +84,7 @@ package final class NodeReplica: Sendable {
     /// Returns the ticket for outgoing hints of a table; nil until the cluster's format has tickets. On loop 0.
     package func hintTicket(for table: UUID) -> WriteTicket? {
         let admission: WriteAdmission = shards[0].admission
-        guard admission.view?.messages.checksWrites == true else { return nil }
+        guard admission.view.messages.checksWrites else { return nil }
         return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.begun(table) ?? 0)
     }
 

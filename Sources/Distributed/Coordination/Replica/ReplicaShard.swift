@@ -57,16 +57,20 @@ extension ReplicaError {
 ///
 /// `Sendable` is unchecked because all of its state is used only on its loop.
 public final class ReplicaShard: @unchecked Sendable {
+    /// Returns the second before which all writes to a token of a table are known to be on all replicas.
+    package typealias RepairWatermark = @Sendable (_ table: UUID, Token) -> Int64
+
     package let store: ShardStore
     package let host: Host
     let admission: WriteAdmission
-    /// Notified of discarded mutations, so that repair restores their rows if they are still live. Set at start.
-    var missed: MissedWrites?
-    /// The second before which all writes to a token of a table are known to be on all replicas. Set at start.
-    package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
-    /// Performs the feed stage.
+    /// Notified of discarded mutations, so that repair restores their rows if they are still live.
+    let missed: MissedWrites?
+    let repairWatermark: RepairWatermark
+    /// The stages that this replica was created with and that have not been bound yet.
+    private var unboundStages: WriteStages
+    /// Performs the feed stage; nil for a replica without it.
     package private(set) var changes: ChangeCapture?
-    /// Performs the views stage; nil again once view maintenance has stopped.
+    /// Performs the views stage; nil for a replica without it, and once view maintenance has stopped.
     private var views: (any ViewMaintenance)?
     /// The tables that have each stage in the current schema.
     private var stagedTables: (feed: [UUID], views: [UUID]) = ([], [])
@@ -82,12 +86,22 @@ public final class ReplicaShard: @unchecked Sendable {
     private static var tickMilliseconds: UInt32 { 250 }
     private static let tick: Duration = .milliseconds(tickMilliseconds)
 
+    /// - Parameters:
+    ///   - truncations: nil if tables are never truncated.
+    ///   - stages: the write stages that the replica supports. They are built from the replica, so each of them must be
+    ///     passed to `bind` before the shard reaches a schema.
     package init(
-        store: ShardStore, host: Host, writeTimeout: Duration = .seconds(2), counterWriteTimeout: Duration = .seconds(5)
+        store: ShardStore, host: Host, view: ClusterView, truncations: TruncationTimes?, missed: MissedWrites?,
+        repairWatermark: @escaping RepairWatermark, stages: WriteStages, writeTimeout: Duration = .seconds(2),
+        counterWriteTimeout: Duration = .seconds(5)
     ) {
         self.store = store
         self.host = host
-        self.admission = WriteAdmission(byteLimit: store.log.mutationLimit, time: host.time)
+        self.admission = WriteAdmission(
+            view: view, truncations: truncations, byteLimit: store.log.mutationLimit, time: host.time)
+        self.missed = missed
+        self.repairWatermark = repairWatermark
+        self.unboundStages = stages
         self.writeTicks = ReplicaShard.ticks(writeTimeout)
         self.counterWriteTicks = ReplicaShard.ticks(counterWriteTimeout)
     }
@@ -100,6 +114,7 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// Notes that the shard's statements are planned against the schema of an epoch. Called on any loop.
     package func reachSchema(epoch: UInt64) {
+        require(unboundStages.isEmpty, "all write stages are bound before the shard reaches a schema")
         admission.fence.schemaEpoch.store(epoch, ordering: .relaxed)
         schema.reached(epoch)
     }
@@ -131,12 +146,16 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// Starts the feed stage. Called once, on the loop.
     package func bind(_ changes: ChangeCapture, _ schema: Schema) {
+        require(unboundStages.contains(.feed), "the feed stage is supported, and bound only once")
+        unboundStages.remove(.feed)
         self.changes = changes
         move(.feed, from: &stagedTables.feed, to: changes.take(schema))
     }
 
     /// Starts the views stage. Called once, on the loop.
     package func bind(_ views: any ViewMaintenance, _ schema: Schema) {
+        require(unboundStages.contains(.views), "the views stage is supported, and bound only once")
+        unboundStages.remove(.views)
         self.views = views
         move(.views, from: &stagedTables.views, to: views.take(schema))
     }
@@ -254,7 +273,7 @@ public final class ReplicaShard: @unchecked Sendable {
             var late: LateMutation = try LateMutation(mutation)
             // The watermark alone would miss a repair that is running, or whose completion this node does not know of.
             let delay: Int64 = PropagationDelay.seconds(in: table.definition.options.tombstoneGC)
-            let watermark: Int64 = repairWatermark?(table.id, late.token) ?? TokenSeconds.never
+            let watermark: Int64 = repairWatermark(table.id, late.token)
             guard late.minTimestamp / 1_000_000 < max(watermark, trustedSeconds - delay) else { return mutation }
             try await waitUntilDurable(late.readShadows(in: table))
             return try late.unshadowedPart()
@@ -406,9 +425,9 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     /// Returns the hint creation time for a mutation built from a table's stored rows. Call it before applying the
-    /// mutation. Returns nil if the replica runs without a cluster.
-    package func dateOfStoredRows(in table: UUID) -> Int64? {
-        guard let now = admission.view?.clock.date else { return nil }
+    /// mutation.
+    package func dateOfStoredRows(in table: UUID) -> Int64 {
+        let now: Int64 = admission.view.clock.date
         return admission.truncations?.dateOfStoredRows(in: table, now: now) ?? now
     }
 

@@ -20,9 +20,8 @@ import Synchronization
 /// Confined to the shard's loop.
 final class WriteAdmission {
     let fence = ShardFence()
-    /// Set at start; nil where a replica runs without a cluster.
-    var view: ClusterView?
-    var truncations: TruncationTimes?
+    let view: ClusterView
+    let truncations: TruncationTimes?
     private let time: any TimeSource
     let byteLimit: Int
     /// A cache of the tables' truncation stamps, valid while the fence has the version `stampsVersion`.
@@ -32,13 +31,16 @@ final class WriteAdmission {
     /// How long the nodes of one truncation may take to reach it: the default `truncate_request_timeout`.
     static let truncationMicroseconds: Int64 = 60_000_000
 
-    init(byteLimit: Int, time: any TimeSource) {
+    init(view: ClusterView, truncations: TruncationTimes?, byteLimit: Int, time: any TimeSource) {
+        self.view = view
+        self.truncations = truncations
         self.byteLimit = byteLimit
         self.time = time
+        truncations?.publish(to: fence)
     }
 
     var schemaEpoch: UInt64 { fence.schemaEpoch.load(ordering: .relaxed) }
-    var trustedMicroseconds: Int64 { view?.clock.data.replacement ?? time.wallMicroseconds }
+    var trustedMicroseconds: Int64 { view.clock.data.replacement ?? time.wallMicroseconds }
     var newestTruncation: Int64 { fence.truncation.load(ordering: .relaxed) }
 
     /// Hot: once per write. A ticket that agrees with the fence costs a few comparisons.
@@ -67,8 +69,7 @@ final class WriteAdmission {
     /// Whether a placement epoch is still valid. The ring barrier waits for writes with several replicas and then
     /// rejects older epochs. It does not see writes to a sole replica, which therefore need the current placement.
     func isInForce(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
-        guard let view else { return true }
-        return isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
+        isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
     }
 
     // MARK: Schema
@@ -133,7 +134,7 @@ final class WriteAdmission {
     /// Whether a truncation has just started here that the sender of a Paxos value or a hint did not know of.
     private func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
         guard let known, let truncations else { return false }
-        return truncations.isOvertaken(known, in: table, now: view?.clock.current ?? time.wallMicroseconds)
+        return truncations.isOvertaken(known, in: table, now: view.clock.current)
     }
 
     /// Whether a Paxos value may derive from truncated rows, or from those of a dropped table that had this ID. The
@@ -173,7 +174,7 @@ final class WriteAdmission {
         guard madeAt > stamp else { throw .obsolete }
         // The sender's clock may be ahead. It gets the time to do its part of the truncation, and then decides itself.
         if ticket.truncation != nil, let began = truncations.time(of: table.id),
-            (view?.clock.current ?? time.wallMicroseconds) &- began < WriteAdmission.truncationMicroseconds
+            view.clock.current &- began < WriteAdmission.truncationMicroseconds
         {
             throw .truncated(stamp)
         }

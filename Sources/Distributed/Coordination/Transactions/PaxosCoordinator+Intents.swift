@@ -1,6 +1,7 @@
 import Cluster
 import DataModel
 import Environment
+import Primitives
 
 /// The result of inspecting one intent with a ballot.
 enum IntentFinding: Sendable, Equatable {
@@ -23,7 +24,7 @@ enum IntentFinding: Sendable, Equatable {
 extension PaxosCoordinator {
     /// Resolves the transaction of an intent that a request has encountered. The request then needs a new ballot.
     func resolve(_ record: TransactionRecord, of intent: PaxosProposal, _ run: PaxosRun) async throws {
-        guard let resolver else { throw run.failure }
+        guard let resolver = resolver.value() else { throw run.failure }
         run.trace?.add("Resolving the transaction of ballot \(intent.origin.uuid)")
         run.contentionCount += 1
         do {

@@ -36,7 +36,7 @@ final class TransactionResolver: Sendable {
 
     init(_ shards: [PaxosCoordinator], _ slices: ShardSlices, _ host: Host) {
         (self.shards, self.slices, self.host) = (shards, slices, host)
-        for shard in shards { shard.resolver = self }
+        for shard in shards { shard.resolver.bind { [weak self] in self } }
     }
 
     var currentLoop: any Loop { shards.first(where: \.loop.isCurrent)?.loop ?? shards[0].loop }

@@ -54,6 +54,9 @@ package final class NodeCoordination: Sendable {
         package var batches: BatchTable
         /// Notified of dropped hints.
         package var missed: MissedWrites?
+        package var repairWatermark: ReplicaShard.RepairWatermark
+        /// The write stages that will be bound to each replica shard.
+        package var stages: WriteStages
         /// The cluster metadata epoch that this node has applied.
         package var applied: AppliedEpoch
         /// Greater than at any earlier start of this node.
@@ -61,7 +64,8 @@ package final class NodeCoordination: Sendable {
 
         package init(
             host: Host, local: NodeID, liveness: Liveness, messages: MessageService, clock: HybridClock,
-            hints: HintStore, truncations: TruncationTimes, batches: BatchTable, missed: MissedWrites? = nil,
+            hints: HintStore, truncations: TruncationTimes, batches: BatchTable, missed: MissedWrites?,
+            repairWatermark: @escaping ReplicaShard.RepairWatermark, stages: WriteStages,
             applied: AppliedEpoch = AppliedEpoch(), generation: Int32 = 0
         ) {
             self.host = host
@@ -73,8 +77,19 @@ package final class NodeCoordination: Sendable {
             self.truncations = truncations
             self.batches = batches
             self.missed = missed
+            self.repairWatermark = repairWatermark
+            self.stages = stages
             self.applied = applied
             self.generation = generation
+        }
+
+        func replica(
+            _ store: ShardStore, _ view: ClusterView, writeTimeout: Duration, counterWriteTimeout: Duration
+        ) -> ReplicaShard {
+            ReplicaShard(
+                store: store, host: host, view: view, truncations: truncations, missed: missed,
+                repairWatermark: repairWatermark, stages: stages, writeTimeout: writeTimeout,
+                counterWriteTimeout: counterWriteTimeout)
         }
 
         /// Creates the hint sink of a shard.
@@ -105,24 +120,23 @@ package final class NodeCoordination: Sendable {
         counterWriteTimeout: Duration = .seconds(5), batchLog: BatchLog.Options = BatchLog.Options()
     ) {
         let host: Host = parts.host
-        let replicas: [ReplicaShard] = engine.shards.map { store in
-            ReplicaShard(
-                store: store, host: host, writeTimeout: writeTimeout, counterWriteTimeout: counterWriteTimeout)
-        }
         let views: [ClusterView] = parts.messages.shards.map { messages in
             ClusterView(
                 local: parts.local, topology: topology, liveness: parts.liveness, messages: messages,
                 clock: parts.clock)
+        }
+        let replicas: [ReplicaShard] = zip(engine.shards, views).map { store, view in
+            parts.replica(store, view, writeTimeout: writeTimeout, counterWriteTimeout: counterWriteTimeout)
         }
         let writers: [WriteCoordinator] = zip(views, replicas).map { view, shard in
             WriteCoordinator(view: view, replica: shard, hints: parts.keeper(shard))
         }
         let tables = TableDirectory()
         let replica = NodeReplica(
-            shards: replicas, host: host, truncations: parts.truncations,
+            shards: replicas, host: host,
             handover: zip(views, replicas).map { view, shard in
                 HandoverWrites(view: view, tables: { tables.find($0) }, hints: parts.keeper(shard))
-            }, missed: parts.missed)
+            })
         let writes = PartitionWrites(node: replica, writers: writers, host: host)
         var batchOptions: BatchLog.Options = batchLog
         batchOptions.writeTimeout = writeTimeout

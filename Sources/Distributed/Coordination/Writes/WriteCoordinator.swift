@@ -62,7 +62,6 @@ public final class WriteCoordinator: @unchecked Sendable {
         self.view = view
         self.replica = replica
         self.hints = hints
-        replica.admission.view = view
     }
 
     /// Starts a write. `observer` is notified of the outcome, possibly before this returns.

@@ -3,7 +3,7 @@ import Cluster
 public import Coordination
 import DataModel
 package import Environment
-import Primitives
+package import Primitives
 package import Storage
 
 /// The entry point for statements on one shard. It validates them, runs simple ones on the hot path, and passes other
@@ -50,10 +50,8 @@ public final class ShardExecutor: @unchecked Sendable {
     let proxy: ReadProxy
     let reader: ShardReader
     let writer: ShardWriter
-    /// Set once, at startup.
-    package var registry: (any StatementRegistry)?
-    /// Returns a client's current permissions. Set once, at startup.
-    package var renewLogin: ((Login, SocketAddress) throws -> Login)?
+    /// Bound by the service that runs client statements on this executor.
+    package var clientServices: LateBinding<ClientServices> = LateBinding()
 
     package var catalog: Catalog { configuration.catalog }
 
@@ -162,7 +160,7 @@ public final class ShardExecutor: @unchecked Sendable {
             return try await changeSchema(change, in: keyspace, context)
         case .backup(let plan):
             try plan.check(BackupRights(context.login?.actor))
-            return try await node.runBackup(plan, context)
+            return try await node.runBackup.value(plan, context)
         case .nothing: return .void
         case .unavailable(_, let refusal): throw refusal
         case .describe(let describe):

@@ -137,7 +137,7 @@ final class ShardReader: @unchecked Sendable {
             return try await RunningStatementsTable(group: group, context: context).rows()
         case AvailabilityTable.definition.name:
             return try await AvailabilityTable.rows(commands, context, on: group.executors[index])
-        default: return try await node.liveRows(table.name)
+        default: return try await node.sources.liveRows(table.name)
         }
     }
 

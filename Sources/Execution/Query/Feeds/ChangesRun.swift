@@ -81,8 +81,8 @@ struct ChangesRun {
     private func renewedContext() throws -> RequestContext {
         try context.cancellation?.check()
         var renewed: RequestContext = context
-        if let earlier = context.login, let address = context.client, let renew = executor.renewLogin {
-            renewed.login = try renew(earlier, address)
+        if let earlier = context.login, let address = context.client {
+            renewed.login = try executor.clientServices.value.renewLogin(earlier, address)
         }
         try renewed.login?.actor.require(.select, on: plan.table.accessResource)
         return renewed

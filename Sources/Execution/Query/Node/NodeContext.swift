@@ -7,47 +7,63 @@ package import Storage
 
 /// The node state, other than data, that statements need.
 ///
-/// `Sendable` is unchecked because its mutable properties are set at startup, before the first client connects.
+/// `Sendable` is unchecked because `runBackup` is bound during startup, before the first client connects.
 public final class NodeContext: @unchecked Sendable {
+    package typealias BackupRunner = @Sendable (BackupPlan, RequestContext) async throws -> QueryResult
+
+    /// The sources of the system tables that show the node's current state.
+    package struct Sources: Sendable {
+        /// Returns the description of this node and its peers.
+        let present: @Sendable (Schema) -> (LocalNodeDescription, [PeerDescription])
+        let clients: @Sendable () -> [ClientDescription]
+        let settings: @Sendable () -> [String: String]
+        let access: @Sendable () -> AccessRules
+        /// Returns the rows of a table in `system_views`.
+        let liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row]
+
+        package init(
+            present: @escaping @Sendable (Schema) -> (LocalNodeDescription, [PeerDescription]),
+            clients: @escaping @Sendable () -> [ClientDescription],
+            settings: @escaping @Sendable () -> [String: String], access: @escaping @Sendable () -> AccessRules,
+            liveRows: @escaping @Sendable (_ table: String) async throws -> [LiveViews.Row]
+        ) {
+            self.present = present
+            self.clients = clients
+            self.settings = settings
+            self.access = access
+            self.liveRows = liveRows
+        }
+    }
+
     package let local: LocalNodeDescription
-    package let settings: [String: String]
     package let time: any TimeSource
     package let limits: QueryLimits
     package let guardrails: NodeGuardrails
-    /// Returns the current description of this node and its peers. Set once, at startup.
-    package var present: @Sendable (Schema) -> (LocalNodeDescription, [PeerDescription])
-    /// Returns the current client connections. Set once, at startup.
-    package var clients: @Sendable () -> [ClientDescription] = { [] }
-    /// Returns the current rows of a table in `system_views`. Set once, at startup.
-    package var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] = { _ in [] }
-    /// Returns the current settings, or nil to use those from startup. Set once, at startup.
-    package var liveSettings: @Sendable () -> [String: String]? = { nil }
-    /// Returns the current roles and permissions. Set once, at startup.
-    package var access: @Sendable () -> AccessRules = { AccessRules() }
-    /// Commits role changes. Nil if authentication is disabled. Set once, at startup.
-    package var roleChanges: RoleChanges?
-    /// Executes a backup statement whose permissions have been checked. Set once, at startup.
-    package var runBackup: @Sendable (BackupPlan, RequestContext) async throws -> QueryResult = { _, _ in
-        throw CQLError.invalid(message: "Backups are not available until the node has started.")
-    }
-    /// Called for reads that scan too many tombstones. Set once, at startup.
-    package var noteTombstones: @Sendable (TombstoneReport) -> Void = { _ in }
-    /// Sends traces to a collector, if one is configured. Set once, at startup.
-    package var exportTrace: (@Sendable (TraceStory) -> Void)?
-    /// Set once, at startup.
-    package private(set) var schemaChanges: SchemaChanges
+    let sources: Sources
+    package let schemaChanges: SchemaChanges
+    /// Commits role changes. Nil for a node without roles.
+    package let roleChanges: RoleChanges?
+    /// Called for reads that scan too many tombstones.
+    package let noteTombstones: @Sendable (TombstoneReport) -> Void
+    /// Sends traces to a collector, if one is configured.
+    package let exportTrace: (@Sendable (TraceStory) -> Void)?
+    /// Executes a backup statement whose permissions have been checked. Backup jobs start after the shards.
+    package var runBackup: LateBinding<BackupRunner> = LateBinding()
 
     package init(
-        local: LocalNodeDescription, settings: [String: String], host: Host, schemaChanges: SchemaChanges,
-        limits: QueryLimits = QueryLimits()
+        local: LocalNodeDescription, host: Host, sources: Sources, schemaChanges: SchemaChanges,
+        roleChanges: RoleChanges?, limits: QueryLimits, noteTombstones: @escaping @Sendable (TombstoneReport) -> Void,
+        exportTrace: (@Sendable (TraceStory) -> Void)?
     ) {
         self.local = local
-        self.present = { _ in (local, []) }
-        self.settings = settings
         self.time = host.time
-        self.schemaChanges = schemaChanges
         self.limits = limits
         self.guardrails = NodeGuardrails(limits.guardrails)
+        self.sources = sources
+        self.schemaChanges = schemaChanges
+        self.roleChanges = roleChanges
+        self.noteTombstones = noteTombstones
+        self.exportTrace = exportTrace
     }
 
     package var hostID: UUID { local.hostID }
@@ -99,11 +115,11 @@ public final class NodeContext: @unchecked Sendable {
     ) throws -> Memtable {
         let memtable = Memtable(table: table.definition.id)
         guard let computed = SystemTables.computedTable(table.keyspace, table.name) else { return memtable }
-        let (local, peers) = present(schema)
+        let (local, peers) = sources.present(schema)
         var context = SystemContext(
             schema: SchemaScope.of(commands, in: schema, table: table), local: local, peers: peers,
-            settings: liveSettings() ?? settings, clients: clients(), sizeEstimates: sizeEstimates)
-        if table.keyspace == SystemKeyspaceNames.auth { context.access = access() }
+            settings: sources.settings(), clients: sources.clients(), sizeEstimates: sizeEstimates)
+        if table.keyspace == SystemKeyspaceNames.auth { context.access = sources.access() }
         context.live = live
         for row in computed.rows(context) {
             var writer = ByteWriter()

@@ -26,7 +26,7 @@ struct RunningStatementsTable: Sendable {
         var rows: [LiveViews.Row] = []
         for shard in group.executors.indices {
             rows += try await group.run(on: shard) { executor in
-                (executor.registry?.statements ?? []).compactMap { id, statement -> LiveViews.Row? in
+                executor.clientServices.value.registry.statements.compactMap { id, statement -> LiveViews.Row? in
                     if let own = context.cancellation, own === statement.cancellation { return nil }
                     return seesAll || isOwn(statement) ? row(id, statement) : nil
                 }
@@ -39,7 +39,8 @@ struct RunningStatementsTable: Sendable {
     func cancel(_ id: UUID) async throws {
         for shard in group.executors.indices {
             let isFound: Bool = try await group.run(on: shard) { executor in
-                guard let found = executor.registry?.statements.first(where: { $0.id == id }) else { return false }
+                let registry: any StatementRegistry = executor.clientServices.value.registry
+                guard let found = registry.statements.first(where: { $0.id == id }) else { return false }
                 try cancel(found.statement, id)
                 return true
             }

@@ -11,6 +11,10 @@ package protocol NodeManagement: Sendable {
     var certificates: NodeCertificates { get }
     var stalls: LoopStalls { get }
     var slowRequests: SlowRequests { get }
+    /// Returns the current settings, which operators can change.
+    var liveSettings: @Sendable () -> [String: String] { get }
+    /// Returns the current rows of a table in `system_views`.
+    var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] { get }
 
     /// Called once the node can authenticate roles.
     ///
@@ -18,7 +22,7 @@ package protocol NodeManagement: Sendable {
     ///   arrive.
     func take(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
     /// Called once all components exist, before the node accepts clients.
-    func started(_ parts: Node.Parts, _ context: NodeContext, _ logs: NodeLog) async throws
+    func started(_ parts: Node.Parts, _ logs: NodeLog) async throws
     /// Starts recording the metric history, before the node joins the ring. The node cancels the work when it stops.
     func beginHistory(of parts: Node.Parts) -> any BackgroundWork
     func schemaChanged(_ change: SchemaChange)

@@ -211,9 +211,6 @@ package final class NodeRepair: Sendable {
     package func register(
         _ coordination: NodeCoordination, _ engine: StorageEngine, _ messages: MessageService, _ host: Host
     ) {
-        for shard in coordination.replica.shards {
-            shard.repairWatermark = { [watermarks] in watermarks.watermark(table: $0, tokens: $1...$1) }
-        }
         RepairReplica(
             node: coordination.replica, engine: engine, watermarks: watermarks, missed: missed, host: host,
             purgedBefore: { [self] id in

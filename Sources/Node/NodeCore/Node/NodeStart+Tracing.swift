@@ -1,12 +1,13 @@
+import Primitives
 import Query
 
 extension NodeStart {
-    /// Exports traces to a collector, if one is configured.
-    func exportTraces(of context: NodeContext) async throws {
+    /// Returns the function that exports traces to a collector, or nil if none is configured.
+    func makeTraceExport(hostID: UUID) async throws -> (@Sendable (TraceStory) -> Void)? {
         let text: String = configuration.text("tracing_endpoint")
-        guard !text.isEmpty else { return }
+        guard !text.isEmpty else { return nil }
         let exporter = try await TraceExporter(
-            try TraceEndpoint(text), hostID: context.hostID, on: host, logs.logger("sessions"))
-        context.exportTrace = { exporter.take($0) }
+            try TraceEndpoint(text), hostID: hostID, on: host, logs.logger("sessions"))
+        return { exporter.take($0) }
     }
 }

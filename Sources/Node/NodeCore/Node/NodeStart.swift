@@ -77,8 +77,7 @@ struct NodeStart {
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)
         let sessions: [any ClientSessions] = transport.sessions
         let watch = ClusterWatch(local: NodeID(local.hostID), time: host.time, tell: NodeStart.teller(sessions, host))
-        let context = try makeContext(local, place, data.coordination, watch)
-        connect(context, sessions, authenticator, place.metadata, data.gossip.liveness)
+        let context = try await makeContext(local, place, data, watch, sessions, authenticator, admin)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: data.coordination,
             limits: configuration.execution)
@@ -206,10 +205,10 @@ struct NodeStart {
 
     /// Connects the admin service, so that operators can observe the node before it accepts clients.
     private func tell(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
-        context.runBackup = { [backups = parts.backups] plan, request in
+        context.runBackup.bind { [backups = parts.backups] plan, request in
             try await BackupCommands(backups, request.login?.actor).execute(plan, request.cancellation)
         }
-        try await admin.started(parts, context, logs)
+        try await admin.started(parts, logs)
         let history: any BackgroundWork = admin.beginHistory(of: parts)
         open.add(.history) {
             history.cancel()
@@ -217,7 +216,6 @@ struct NodeStart {
         }
         admin.slowRequests.tell(logs.logger("sessions"))
         parts.keepSlowRequests(admin.slowRequests, from: configuration)
-        try await exportTraces(of: context)
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
@@ -347,11 +345,14 @@ struct NodeStart {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
         }
         let truncations: TruncationTimes = try await openTruncations()
+        let watermarks: RepairWatermarks = repair.watermarks
         let coordination = NodeCoordination(
             NodeCoordination.Parts(
                 host: host, local: id, liveness: liveness, messages: place.messages.service,
                 clock: place.messages.clock, hints: hints, truncations: truncations, batches: SystemTables.batches,
-                missed: repair.missed, applied: place.follower.applied, generation: local.generation),
+                missed: repair.missed,
+                repairWatermark: { watermarks.watermark(table: $0, tokens: $1...$1) },
+                stages: [.feed, .views], applied: place.follower.applied, generation: local.generation),
             engine: engine,
             topology: place.metadata.current.map { Topology($0, local: id) } ?? Topology(members: [], local: id),
             paxos: paxos,
@@ -404,33 +405,6 @@ struct NodeStart {
                 ])
         }
         if standing.others.isEmpty { log.notice("Node clocks are synchronized again") }
-    }
-
-    // MARK: Storage and statements
-
-    private func makeContext(
-        _ local: LocalNode, _ place: Place, _ coordination: NodeCoordination, _ watch: ClusterWatch
-    ) throws -> NodeContext {
-        let description = LocalNodeDescription(
-            hostID: local.hostID, clusterName: local.clusterName, dataCenter: local.dataCenter, rack: local.rack,
-            tokens: local.tokens, generation: local.generation, broadcast: NodeAddresses.endpoint(place.internode),
-            listen: NodeAddresses.endpoint(place.listen), native: NodeAddresses.endpoint(place.native))
-        let metadata: MetadataLog = place.metadata
-        let context = NodeContext(
-            local: description, settings: configuration.shown, host: host,
-            schemaChanges: try configuration.schemaChanges(
-                log: metadata, coordination: coordination, applied: place.follower.applied),
-            limits: try configuration.queryLimits())
-        context.present = { [truncations = coordination.parts.truncations] schema in
-            var own: LocalNodeDescription = description
-            own.truncations = truncations.all
-            if let member = metadata.current?.member(NodeID(local.hostID)) {
-                own.tokens = member.tokens
-                own.native = NodeAddresses.endpoint(member.native)
-            }
-            return (own, watch.peers(schema))
-        }
-        return context
     }
 
     // MARK: Clients

@@ -2,6 +2,7 @@ package import CQL
 import DataModel
 package import Environment
 import Logging
+import Primitives
 package import Query
 
 /// The sender of a request. It is read when a statement is planned and again when it is audited, since a USE or a change of
@@ -55,11 +56,11 @@ package final class StatementService: @unchecked Sendable {
         self.time = executor.host.time
         self.log = log
         self.running = RunningRequests(executor)
-        executor.registry = running
-        executor.renewLogin = { [weak self] earlier, address in
+        let services = ClientServices(registry: running) { [weak self] earlier, address in
             guard let self else { throw Actor.anonymous }
             return try self.login(after: earlier, from: address)
         }
+        executor.clientServices.bind(services)
     }
 
     // MARK: Permissions

@@ -5,6 +5,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Storage
+import Synchronization
 import Testing
 
 /// Decisions that reach a replica long after they were made, when tombstones may have been purged.
@@ -159,7 +160,7 @@ import Testing
             try await Self.alter(test) { $0.tombstoneGC = ["mode": mode] }
             for case let node? in test.replicas.nodes where isRepaired {
                 let seconds: Int64 = node.host.time.wallSeconds - 10
-                for shard in node.replica.shards { shard.repairWatermark = { _, _ in seconds } }
+                node.watermark.seconds.store(seconds, ordering: .relaxed)
             }
             test.replicas.kill(0)
             #expect(try await test.look("a", through: try #require(test.node(1))) == (isRepaired ? nil : "x"))
@@ -172,7 +173,7 @@ import Testing
             try await Self.deleteAndPurge(test, after: .seconds(20))
             for case let node? in test.replicas.nodes {
                 let seconds: Int64 = node.host.time.wallSeconds - 10
-                for shard in node.replica.shards { shard.repairWatermark = { _, _ in seconds } }
+                node.watermark.seconds.store(seconds, ordering: .relaxed)
             }
             test.replicas.kill(0)
             let node = try #require(test.node(1))

@@ -127,8 +127,10 @@ import Testing
             try await node.replica.run(on: shard) { own in
                 let before = PaxosReplica(shard: own, table: table)
                 _ = try await before.propose(PaxosReplicaTests.propose(3, "y"))
-                _ = NodeReplica(shards: [own], host: host, truncations: times)
-                let replica = PaxosReplica(shard: own, table: table)
+                let informed = ReplicaShard(own.store, host, node.views[shard], truncations: times, missed: nil)
+                informed.watchLog()
+                defer { own.watchLog() }
+                let replica = PaxosReplica(shard: informed, table: table)
                 let late = PaxosCommitMessage(
                     table: ReplicaWorld.table, key: PaxosReplicaTests.key, decision: PaxosReplicaTests.value(4, "x"))
                 try await replica.commit(late)

@@ -137,7 +137,6 @@ final class CoordinatedNode: @unchecked Sendable {
         let engine = try await CoordinatedNode.openEngine(host)
         let liveness = Liveness(local: member.id)
         let (hints, times, watermarks, missed) = try await CoordinatedNode.openRecords(members, liveness, host)
-        let shards = engine.shards.map { ReplicaShard(store: $0, host: host) }
         let clock = HybridClock(time: host.time)
         let messages = CoordinatedNode.messages(member, host, clock)
         let topology = Topology(members: members, local: member.id)
@@ -145,9 +144,9 @@ final class CoordinatedNode: @unchecked Sendable {
         let views: [ClusterView] = messages.shards.map {
             ClusterView(local: member.id, topology: topology, liveness: liveness, messages: $0, clock: clock)
         }
+        let shards = zip(engine.shards, views).map { ReplicaShard($0, host, $1, truncations: times, missed: missed) }
         let replica = NodeReplica(
-            shards: shards, host: host, truncations: times,
-            handover: zip(views, shards).map { handover($0, lookup, hints, $1) }, missed: missed)
+            shards: shards, host: host, handover: zip(views, shards).map { handover($0, lookup, hints, $1) })
         for index in shards.indices { try await replica.run(on: index) { $0.watchLog() } }
         self.id = member.id
         self.host = host

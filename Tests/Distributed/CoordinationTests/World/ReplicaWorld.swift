@@ -5,6 +5,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Storage
+import Synchronization
 
 /// Nodes with storage, messages and coordinators, and nothing above: what statements come to, in a world that follows
 /// from a seed. Who is up is said by the test.
@@ -129,6 +130,22 @@ final class ReplicaWorld: @unchecked Sendable {
     }
 }
 
+extension ReplicaShard {
+    /// Creates a replica without feeds, views or repairs.
+    convenience init(
+        _ store: ShardStore, _ host: Host, _ view: ClusterView, truncations: TruncationTimes, missed: MissedWrites?
+    ) {
+        self.init(
+            store: store, host: host, view: view, truncations: truncations, missed: missed,
+            repairWatermark: { _, _ in TokenSeconds.never }, stages: [])
+    }
+}
+
+/// The repair watermark of all of a node's tokens, which tests set.
+final class TestWatermark: Sendable {
+    let seconds: Atomic<Int64> = Atomic(TokenSeconds.never)
+}
+
 /// One node of a `ReplicaWorld`.
 final class ReplicaNode: @unchecked Sendable {
     let liveness: Liveness
@@ -142,23 +159,26 @@ final class ReplicaNode: @unchecked Sendable {
     let replication: [String: String]
     /// Tests say what it is.
     let applied = AppliedEpoch()
-    private(set) var views: [ClusterView] = []
+    let watermark: TestWatermark
+    let views: [ClusterView]
     private var writers: [WriteCoordinator] = []
     private var readers: [ReadCoordinator] = []
     private(set) var rowReads: [RowReads] = []
 
     private init(
-        _ member: Member, _ members: [Member], _ host: Host, _ replica: NodeReplica, _ counts: ReplicaCounts,
-        _ replication: [String: String], _ engine: StorageEngine
+        _ member: Member, _ views: [ClusterView], _ host: Host, _ replica: NodeReplica, _ counts: ReplicaCounts,
+        _ replication: [String: String], _ engine: StorageEngine, _ watermark: TestWatermark
     ) {
+        self.views = views
+        self.watermark = watermark
         self.engine = engine
         self.id = member.id
         self.host = host
         self.replica = replica
         self.counts = counts
         self.replication = replication
-        self.topology = Topology(members: members, local: member.id)
-        self.liveness = Liveness(local: member.id)
+        self.topology = views[0].topology
+        self.liveness = views[0].liveness
     }
 
     static func start(
@@ -174,9 +194,6 @@ final class ReplicaNode: @unchecked Sendable {
         var options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/data/commitlog")
         options.segmentByteCount = 256 << 10
         let engine = try await StorageEngine.open(options, host: host, tables: [definition] + tables)
-        let shards = engine.shards.map { ReplicaShard(store: $0, host: host) }
-        let replica = NodeReplica(shards: shards, host: host)
-        for index in shards.indices { try await replica.run(on: index) { $0.watchLog() } }
         let clock = HybridClock(time: host.time)
         let messages = MessageService(
             host: host,
@@ -184,14 +201,22 @@ final class ReplicaNode: @unchecked Sendable {
                 node: member.id, address: member.internode, datacenter: member.datacenter, clusterName: "test",
                 clusterID: UUID(high: 5, low: 5), written: .newest),
             callbacks: MessageCallbacks { clock.current })
-        let node = ReplicaNode(member, members, host, replica, counts, replication, engine)
+        let (topology, liveness) = (Topology(members: members, local: member.id), Liveness(local: member.id))
+        let views: [ClusterView] = messages.shards.map {
+            ClusterView(local: member.id, topology: topology, liveness: liveness, messages: $0, clock: clock)
+        }
+        let watermark = TestWatermark()
+        let shards: [ReplicaShard] = zip(engine.shards, views).map { store, view in
+            ReplicaShard(
+                store: store, host: host, view: view, truncations: nil, missed: nil,
+                repairWatermark: { _, _ in watermark.seconds.load(ordering: .relaxed) }, stages: [])
+        }
+        let replica = NodeReplica(shards: shards, host: host)
+        for index in shards.indices { try await replica.run(on: index) { $0.watchLog() } }
+        let node = ReplicaNode(member, views, host, replica, counts, replication, engine, watermark)
         _ = ReplicaVerbs.register(on: messages.shards, replica, host)
         _ = RowReadVerb.register(on: messages.shards, replica)
-        for index in shards.indices {
-            let view = ClusterView(
-                local: member.id, topology: node.topology, liveness: node.liveness, messages: messages.shards[index],
-                clock: clock)
-            node.views.append(view)
+        for (index, view) in views.enumerated() {
             node.writers.append(WriteCoordinator(view: view, replica: shards[index], hints: node.hints))
             node.rowReads.append(RowReads(view: view, replica: shards[index]))
             node.readers.append(

@@ -202,7 +202,7 @@ final class ClusterNode: @unchecked Sendable {
             host: host, local: member.id, liveness: liveness, messages: messages, clock: clock,
             hints: try await HintStore.open(host: host, options: HintOptions(directory: "data/hints")),
             truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
-            batches: SystemTables.batches)
+            batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenSeconds.never }, stages: [])
         let coordination = NodeCoordination(
             parts, engine: engine, topology: Topology(members: members, local: member.id),
             paxos: try #require(PaxosTable(SystemTables.paxos)))
@@ -216,12 +216,11 @@ final class ClusterNode: @unchecked Sendable {
                     nowMicroseconds: host.time.wallMicroseconds, entropy: host.entropy),
                 internode: member.internode, native: member.native, releaseVersion: member.releaseVersion))
         let endpoint = InetEndpoint(address: InetAddress(bytes: member.internode.host) ?? .loopback, port: 7_000)
-        let context = NodeContext(
-            local: LocalNodeDescription(
+        let context = NodeContext.standalone(
+            LocalNodeDescription(
                 hostID: member.id.uuid, clusterName: "test", dataCenter: member.datacenter, rack: member.rack,
                 tokens: member.tokens, generation: 1, broadcast: endpoint, listen: endpoint, native: endpoint),
-            settings: [:], host: host,
-            schemaChanges: SchemaChanges(log: log, host: host, timeout: .seconds(10)), limits: limits)
+            host: host, log: log, limits: limits)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: coordination)
         for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }

@@ -36,9 +36,7 @@ final class NodeUnderTest: Sendable {
             let engine = try await StorageEngine.open(options, host: host, tables: tables)
             let coordination: NodeCoordination = try await NodeUnderTest.coordination(engine, host)
             let log = NodeUnderTest.metadata(coordination, host)
-            let node = NodeContext(
-                local: NodeUnderTest.description, settings: [:], host: host,
-                schemaChanges: SchemaChanges(log: log, host: host, timeout: .seconds(10)))
+            let node = NodeContext.standalone(NodeUnderTest.description, host: host, log: log)
             let group = ShardGroup(
                 engine: engine, host: host, node: node, catalog: catalog, coordination: coordination)
             for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
@@ -77,7 +75,7 @@ final class NodeUnderTest: Sendable {
                 host: host, local: local, liveness: Liveness(local: local), messages: messages, clock: clock,
                 hints: hints,
                 truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
-                batches: SystemTables.batches),
+                batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenSeconds.never }, stages: []),
             engine: engine, topology: Topology(members: [member], local: local),
             paxos: try #require(PaxosTable(SystemTables.paxos)))
     }

@@ -1,0 +1,42 @@
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Logging
+import Primitives
+import Query
+
+extension NodeStart {
+    /// Gives statements access to the parts of the node other than its data.
+    func makeContext(
+        _ local: LocalNode, _ place: Place, _ data: DataParts, _ watch: ClusterWatch, _ sessions: [any ClientSessions],
+        _ authenticator: Authenticator, _ admin: any NodeManagement
+    ) async throws -> NodeContext {
+        let description = LocalNodeDescription(
+            hostID: local.hostID, clusterName: local.clusterName, dataCenter: local.dataCenter, rack: local.rack,
+            tokens: local.tokens, generation: local.generation, broadcast: NodeAddresses.endpoint(place.internode),
+            listen: NodeAddresses.endpoint(place.listen), native: NodeAddresses.endpoint(place.native))
+        let metadata: MetadataLog = place.metadata
+        let sources = NodeContext.Sources(
+            present: { [truncations = data.coordination.parts.truncations] schema in
+                var own: LocalNodeDescription = description
+                own.truncations = truncations.all
+                if let member = metadata.current?.member(NodeID(local.hostID)) {
+                    own.tokens = member.tokens
+                    own.native = NodeAddresses.endpoint(member.native)
+                }
+                return (own, watch.peers(schema))
+            }, clients: { sessions.flatMap(\.descriptions) }, settings: admin.liveSettings,
+            access: { authenticator.rules }, liveRows: admin.liveRows)
+        let schemaChanges: SchemaChanges = try configuration.schemaChanges(
+            log: metadata, coordination: data.coordination, applied: place.follower.applied)
+        let limits: QueryLimits = try configuration.queryLimits()
+        let roleChanges = RoleChanges(
+            log: metadata, host: host, timeout: configuration.execution.timeouts.other, liveness: data.gossip.liveness)
+        let tombstones = TombstoneLog(logs.logger("storage"), host.time)
+        return NodeContext(
+            local: description, host: host, sources: sources, schemaChanges: schemaChanges, roleChanges: roleChanges,
+            limits: limits, noteTombstones: { tombstones.note($0) },
+            exportTrace: try await makeTraceExport(hostID: local.hostID))
+    }
+}
