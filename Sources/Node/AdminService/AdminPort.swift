@@ -50,7 +50,7 @@ package final class AdminPort: NodeManagement {
         _ configuration: NodeConfiguration, _ administration: LiveAdministration, _ roles: AdminRoles?,
         on host: Host, _ log: Logger
     ) async throws -> AdminServer? {
-        let port: Int = configuration.integer("admin_port")
+        let port: Int = configuration[.adminPort]
         if port < 0 { return nil }
         let wanted: SocketAddress = try await address(configuration, port, host)
         let ports = PortSecurity(configuration, host, log, administration.certificates)
@@ -76,11 +76,11 @@ package final class AdminPort: NodeManagement {
     private static func openProbes(
         _ configuration: NodeConfiguration, _ administration: LiveAdministration, on host: Host, _ log: Logger
     ) async throws -> AdminServer? {
-        let port: Int = configuration.integer("probe_port")
+        let port: Int = configuration[.probePort]
         if port < 0 { return nil }
-        let name: String = configuration.text("probe_address")
+        let name: String = configuration[.probeAddress]
         let wanted: SocketAddress = try await NodeAddresses.resolve(
-            name.isEmpty ? configuration.text("listen_address") : name, port, host)
+            name.isEmpty ? configuration[.listenAddress] : name, port, host)
         do {
             let probes: AdminServer = try await AdminServer.start(at: wanted, with: .probes(administration), on: host)
             log.info("Starting listening for probes", metadata: ["probe.address": "\(probes.address)"])
@@ -131,8 +131,8 @@ package final class AdminPort: NodeManagement {
     }
 
     private static func roles(_ configuration: NodeConfiguration) throws(ConfigurationError) -> AdminRoles? {
-        guard configuration.boolean("admin_roles") else { return nil }
-        guard configuration.text("admin_password_file").isEmpty else {
+        guard configuration[.adminRoles] else { return nil }
+        guard configuration[.adminPasswordFile].isEmpty else {
             throw ConfigurationError(
                 "admin_roles and admin_password_file cannot be combined.")
         }
@@ -146,7 +146,7 @@ package final class AdminPort: NodeManagement {
 
     /// Loads the password file. Returns nil if none is configured, in which case anyone who can connect has access.
     private static func access(_ configuration: NodeConfiguration, _ host: Host) async throws -> AdminAccess? {
-        let path: String = configuration.text("admin_password_file")
+        let path: String = configuration[.adminPasswordFile]
         if path.isEmpty { return nil }
         let bytes: [UInt8] = try await SettingFile("admin_password_file", path).read(host)
         return try AdminAccess(text: String(decoding: bytes, as: UTF8.self))
@@ -156,19 +156,19 @@ package final class AdminPort: NodeManagement {
     private static func address(_ configuration: NodeConfiguration, _ port: Int, _ host: Host) async throws
         -> SocketAddress
     {
-        let text: String = configuration.text("admin_address")
+        let text: String = configuration[.adminAddress]
         if !text.isEmpty {
             let wanted = try await NodeAddresses.resolve(text, port, host)
             if wanted.isLoopback { return wanted }
-            let missing: [String] = ["admin_tls_certificate", "admin_tls_key", "admin_password_file"].filter {
-                configuration.text($0).isEmpty && !($0 == "admin_password_file" && configuration.boolean("admin_roles"))
-            }
+            var required: [SettingKey<String>] = [.adminTLSCertificate, .adminTLSKey]
+            if !configuration[.adminRoles] { required.append(.adminPasswordFile) }
+            let missing: [String] = required.filter { configuration[$0].isEmpty }.map(\.name)
             if missing.isEmpty { return wanted }
             throw ConfigurationError(
                 "The admin_address \(text) is reachable from other machines, which requires encryption and "
                     + "authentication: also set \(missing.joined(separator: ", ")), or use a loopback address.")
         }
-        let listen = try await NodeAddresses.resolve(configuration.text("listen_address"), port, host)
+        let listen = try await NodeAddresses.resolve(configuration[.listenAddress], port, host)
         return listen.isLoopback ? listen : .loopback(port: listen.port)
     }
 }

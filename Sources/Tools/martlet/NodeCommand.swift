@@ -49,14 +49,14 @@ struct NodeCommand: AsyncParsableCommand {
         do {
             (configuration, notices) = try makeConfiguration()
             levels = try configuration.logLevels()
-            write = try NodeLogFile.writer(configuration.text("log_file"))
+            write = try NodeLogFile.writer(configuration[.logFile])
         } catch let error as ConfigurationError {
             Terminal.write("Error: \(error)\n", to: .error)
             throw ExitCode.validationFailure
         }
         ProcessResources.raiseOpenFileLimit()
         ProcessResources.keepCode()
-        let wanted: Int = configuration.integer("shards")
+        let wanted: Int = configuration[.shards]
         let system = OperatingSystem(
             loopCount: wanted > 0 ? wanted : ProcessResources.processorCount, securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.processorCount / 4)),
@@ -78,7 +78,7 @@ struct NodeCommand: AsyncParsableCommand {
                 let sentence: String = StartFailure.sentence(error)
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])
                 // The operator who started the node watches the terminal, not the log file.
-                if !configuration.text("log_file").isEmpty {
+                if !configuration[.logFile].isEmpty {
                     Terminal.write("The node could not start: \(sentence)\n", to: .error)
                 }
                 throw (error as? ConfigurationError)?.isPermanent == true ? ExitCode.validationFailure : ExitCode(1)

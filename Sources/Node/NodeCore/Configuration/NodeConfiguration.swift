@@ -64,10 +64,6 @@ package struct NodeConfiguration: Sendable {
     /// Returns a value as it would appear in the configuration file.
     package func text(of setting: Setting) -> String { values[setting.name] ?? "" }
 
-    package func text(_ name: String) -> String { values[name] ?? "" }
-    package func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
-    package func boolean(_ name: String) -> Bool { text(name) == "true" }
-
     private func milliseconds(_ key: SettingKey<Duration>) -> Int {
         Int(clamping: (SettingText.duration(text(of: key)) ?? 0) / 1_000_000)
     }

@@ -4,7 +4,7 @@ import Query
 extension NodeStart {
     /// Returns the function that exports traces to a collector, or nil if none is configured.
     func makeTraceExport(hostID: UUID) async throws -> (@Sendable (TraceStory) -> Void)? {
-        let text: String = configuration.text("tracing_endpoint")
+        let text: String = configuration[.tracingEndpoint]
         guard !text.isEmpty else { return nil }
         let exporter = try await TraceExporter(
             try TraceEndpoint(text), hostID: hostID, on: host, logs.logger("sessions"))

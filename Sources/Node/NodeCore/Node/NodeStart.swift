@@ -151,7 +151,7 @@ struct NodeStart {
         try await host.disk.lockDirectory(folder)
         open.add(.folder) { [host] in await host.disk.unlockDirectory(folder) }
         await SpaceReserve(in: folder, disk: host.disk).release()
-        if configuration.text("timestamps_without_zone") == "local" {
+        if configuration[.timestampsWithoutZone] == "local" {
             LocalZone.use { [time = host.time] in time.secondsAheadOfUTC(whenShowing: $0) }
         }
     }
@@ -225,8 +225,8 @@ struct NodeStart {
                 metadata: ["path": "\(path)", "reason": "\(reason)"])
         }
         let settings = LocalNode.Settings(
-            clusterName: configuration.text("cluster_name"), dataCenter: configuration.text("data_center"),
-            rack: configuration.text("rack"), tokenCount: configuration.integer("num_tokens"))
+            clusterName: configuration[.clusterName], dataCenter: configuration[.dataCenter],
+            rack: configuration[.rack], tokenCount: configuration[.numTokens])
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
         return try await LocalNodeFile(disk: host.disk, directory: folder + "/metadata")
             .start(settings, hasData: hasData, time: host.time, entropy: host.entropy)
@@ -247,7 +247,7 @@ struct NodeStart {
     }
 
     private var founding: MetadataLog.Founding {
-        switch configuration.text("found_cluster") {
+        switch configuration[.foundCluster] {
         case "always": .atOnce
         case "never": .never
         default: .whenNobodyHasOne
@@ -256,9 +256,9 @@ struct NodeStart {
 
     private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws -> Place {
         let wanted = try await NodeAddresses.resolve(
-            configuration.text("listen_address"), configuration.integer("storage_port"), host)
+            configuration[.listenAddress], configuration[.storagePort], host)
         let wantedNative = try await NodeAddresses.resolve(
-            configuration.text("rpc_address"), configuration.integer("native_transport_port"), host)
+            configuration[.rpcAddress], configuration[.nativeTransportPort], host)
         let settings = try await ports.secured(configuration.messages)
         let messages = NodeMessages(settings, local, at: wanted, host, logs.logger("internode"))
         let listen: SocketAddress
@@ -271,7 +271,7 @@ struct NodeStart {
         }
         open.add(.messages) { await messages.service.stop() }
         let internode = try await NodeAddresses.reachable(
-            listen, configuration.text("broadcast_address"), setting: "broadcast_address", host)
+            listen, configuration[.broadcastAddress], setting: "broadcast_address", host)
         messages.identify(local, at: internode, clusterID: UUID(high: 0, low: 0))
         let native = try await self.native(wantedNative)
         var metadataSettings = MetadataLog.Settings()
@@ -281,7 +281,7 @@ struct NodeStart {
             host: host, messenger: messages.service, directory: folder + "/metadata",
             identity: MetadataLog.Identity(
                 local, internode: internode, native: native, releaseVersion: ServerVersions.release,
-                formats: configuration.formats, name: configuration.text("node_name")),
+                formats: configuration.formats, name: configuration[.nodeName]),
             settings: metadataSettings)
         open.add(.metadata) { await metadata.stop() }
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
@@ -291,7 +291,7 @@ struct NodeStart {
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
         let joinsAtOnce: @Sendable (ClusterMetadata) -> Bool = try mayJoinAtOnce(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
-        log.info("Looking for the cluster", metadata: ["seeds": "\(configuration.text("seeds"))"])
+        log.info("Looking for the cluster", metadata: ["seeds": "\(configuration[.seeds])"])
         let found = try await metadata.start(
             seeds: { await seeds.resolve() }, timeout: NodeStart.joinTimeout, hasData: hasData,
             joins: joinsAtOnce)
@@ -313,7 +313,7 @@ struct NodeStart {
 
     private func native(_ listening: SocketAddress) async throws -> SocketAddress {
         try await NodeAddresses.reachable(
-            listening, configuration.text("broadcast_rpc_address"), setting: "broadcast_rpc_address", host)
+            listening, configuration[.broadcastRPCAddress], setting: "broadcast_rpc_address", host)
     }
 
     /// The components that exchange data with peers.
