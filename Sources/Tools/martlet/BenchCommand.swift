@@ -2,6 +2,7 @@ import ArgumentParser
 import Bench
 import Driver
 import Environment
+import LoadGeneration
 import Shell
 import SystemHost
 
@@ -114,7 +115,7 @@ struct BenchCommand: AsyncParsableCommand {
     @Option(help: "Client threads.")
     var threads = 1
     @Option(help: "The key distribution: uniform, zipfian, scrambled, latest or hotspot.")
-    var distribution: BenchPlan.Distribution?
+    var distribution: RowDistribution?
     @Option(help: "Protocol compression: none, lz4 or snappy.")
     var compression: String = "none"
     @Option(help: "The random seed for keys and values (default: another one for each run).")
@@ -265,6 +266,6 @@ struct BenchCommand: AsyncParsableCommand {
 }
 
 extension BenchPlan.Workload: ExpressibleByArgument {}
-extension BenchPlan.Distribution: ExpressibleByArgument {}
+extension RowDistribution: ExpressibleByArgument {}
 extension RowLayout: ExpressibleByArgument {}
 extension RowGenerator: ExpressibleByArgument {}

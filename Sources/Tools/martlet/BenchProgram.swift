@@ -2,7 +2,9 @@ import ArgumentParser
 import Bench
 import DevelopmentCluster
 import Environment
+import LoadGeneration
 import Shell
+import ShellConsole
 import SystemHost
 
 /// Runs a benchmark for a command line.

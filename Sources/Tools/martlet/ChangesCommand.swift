@@ -5,6 +5,7 @@ import Driver
 import Environment
 import KafkaHost
 import Shell
+import ShellConsole
 import Synchronization
 import SystemHost
 

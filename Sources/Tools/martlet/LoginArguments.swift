@@ -1,6 +1,7 @@
 import ArgumentParser
 import Driver
 import Shell
+import ShellConsole
 import SystemHost
 
 /// The login options of client commands.

@@ -2,6 +2,7 @@ import ArgumentParser
 import DevelopmentCluster
 import Nodetool
 import Shell
+import ShellConsole
 import SystemHost
 
 /// `martlet nodetool`: the administration tool.

@@ -2,6 +2,7 @@ import ArgumentParser
 import Environment
 import Primitives
 import Shell
+import ShellConsole
 import SystemHost
 
 /// `martlet cql`: the query shell.

@@ -2,6 +2,7 @@ import ArgumentParser
 import Bench
 import Driver
 import Environment
+import LoadGeneration
 import Shell
 import SystemHost
 

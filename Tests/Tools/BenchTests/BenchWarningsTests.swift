@@ -1,4 +1,5 @@
 import Bench
+import LoadGeneration
 import Testing
 
 @Suite struct BenchWarningsTests {

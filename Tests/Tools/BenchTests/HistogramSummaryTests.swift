@@ -2,7 +2,7 @@ import Histogram
 import Primitives
 import Testing
 
-@testable import Bench
+@testable import LoadGeneration
 
 @Suite struct HistogramSummaryTests {
     @Test(arguments: [0, 1, 2, 1_000]) func itSaysWhatTheHistogramSaysOneByOne(count: Int) {

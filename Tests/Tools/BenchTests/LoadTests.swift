@@ -1,4 +1,5 @@
 import Bench
+import LoadGeneration
 import Testing
 
 @Suite struct PaceTests {
@@ -56,7 +57,7 @@ import Testing
         #expect(seen.count >= min(rows, 1_500))
     }
 
-    private func shares(_ distribution: BenchPlan.Distribution) -> [Double] {
+    private func shares(_ distribution: RowDistribution) -> [Double] {
         var sequence = RequestSequence(rows: 1_000, distribution: distribution, seed: 5)
         var shares = [Double](repeating: 0, count: 1_000)
         for _ in 0..<100_000 { shares[Int(sequence.next().row)] += 1e-5 }
@@ -109,8 +110,8 @@ import Testing
         #expect((0..<5).map { _ in sequence.next().row } == [3, 5, 7, 3, 5])
     }
 
-    @Test(arguments: [1, 2, 3, 101, 1_000_000_000_000], BenchPlan.Distribution.allCases)
-    func everyDistributionStaysWithinTheRows(_ rows: Int, _ distribution: BenchPlan.Distribution) {
+    @Test(arguments: [1, 2, 3, 101, 1_000_000_000_000], RowDistribution.allCases)
+    func everyDistributionStaysWithinTheRows(_ rows: Int, _ distribution: RowDistribution) {
         var sequence = RequestSequence(rows: rows, distribution: distribution, seed: 5)
         let seen: Set<UInt64> = Set((0..<1_000).map { _ in sequence.next().row })
         #expect(seen.allSatisfy { $0 < UInt64(rows) } && seen.count >= min(rows, 50))

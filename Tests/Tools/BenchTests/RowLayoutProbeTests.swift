@@ -5,6 +5,7 @@ import Primitives
 import Testing
 
 @testable import Bench
+@testable import LoadGeneration
 
 @Suite struct RowLayoutProbeTests {
     /// A profile's table in memory. The partition key is k, and clustering columns start with c.

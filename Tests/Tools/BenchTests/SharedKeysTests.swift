@@ -1,12 +1,12 @@
 import DataModel
 import Testing
 
-@testable import Bench
+@testable import LoadGeneration
 
 @Suite struct SharedKeysTests {
     @Test func aKeyHasItsLowestNumberInEveryRun() throws {
         let key: StressValues = StressValues(
-            name: "k", type: .bigint, LoadProfile.Column(population: .uniform(1...200)),
+            name: "k", type: .bigint, ColumnDistributions(population: .uniform(1...200)),
             origin: .partitionNumber(multiplier: 10_000_000_000_000_001))
         let short: SharedKeys = try #require(SharedKeys([key], highestNumber: 300))
         let long: SharedKeys = try #require(SharedKeys([key], highestNumber: 3_000))

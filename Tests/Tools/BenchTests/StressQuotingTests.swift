@@ -1,4 +1,5 @@
 import Bench
+import LoadGeneration
 import Testing
 
 /// Forms that scripts for cassandra-stress commonly use.

@@ -1,4 +1,5 @@
 import Bench
+import LoadGeneration
 import Testing
 
 /// Command lines as the documentation and the habits of cassandra-stress have them.

@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 package import Environment
+import LoadGeneration
 
 /// Runs a benchmark: creates the table, preloads it, warms up and measures, for each cluster and consistency level.
 package struct BenchRun: Sendable {

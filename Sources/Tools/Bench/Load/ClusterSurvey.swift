@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 import Environment
+import LoadGeneration
 
 /// Discovers the target nodes and queries the settings that a result depends on.
 struct ClusterSurvey {

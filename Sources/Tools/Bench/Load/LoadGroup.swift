@@ -1,6 +1,7 @@
 import CQL
 import Driver
 import Environment
+import LoadGeneration
 import Synchronization
 
 /// All connections of a benchmark, with one worker for each event loop that has connections.

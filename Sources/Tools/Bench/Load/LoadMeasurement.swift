@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// The measurements of one run. In a comparison, they are the sum of the run's turns.
 struct LoadMeasurement {
     var counts: LoadCounts = LoadCounts(operationCount: 1)

@@ -1,5 +1,6 @@
 import Environment
 import Histogram
+import LoadGeneration
 import Synchronization
 
 /// Numbers the warm-ups and measured turns on a cluster, so that each gets different requests from one seed.

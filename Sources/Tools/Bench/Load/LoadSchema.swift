@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 import Environment
+import LoadGeneration
 
 /// Derives the workload from a plan and creates the missing tables.
 struct LoadSchema: Sendable {

@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 import Environment
+import LoadGeneration
 
 /// The environment of a load: the nodes, tables, prepared statements and connections.
 struct LoadSite: Sendable {

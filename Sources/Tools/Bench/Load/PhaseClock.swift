@@ -1,4 +1,5 @@
 import Environment
+import LoadGeneration
 
 /// Sources of the server's and the client's CPU time in nanoseconds, where available.
 package struct ProcessorClocks: Sendable {

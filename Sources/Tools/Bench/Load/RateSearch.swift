@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// Searches for the highest rate that meets a latency objective.
 ///
 /// An unthrottled trial finds the peak throughput. A binary search between zero and the peak then narrows the range to

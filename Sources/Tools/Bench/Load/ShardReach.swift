@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// Tracks which server shards each client thread has a connection to.
 struct ShardReach {
     private let threadCount: Int

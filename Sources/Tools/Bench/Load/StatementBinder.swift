@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Driver
+import LoadGeneration
 
 /// The operations of a workload, prepared for one consistency level.
 struct BoundWorkload: Sendable {

@@ -2,6 +2,7 @@ package import CQL
 package import DataModel
 package import Driver
 package import Environment
+package import LoadGeneration
 
 /// The relative frequency of an operation.
 package struct OperationShare: Sendable, Equatable {
@@ -52,19 +53,6 @@ package struct BenchPlan: Sendable {
         case query
 
         package var isYCSB: Bool { rawValue.hasPrefix("ycsb") }
-    }
-
-    /// The distribution of requests over rows.
-    package enum Distribution: String, Sendable, CaseIterable {
-        case uniform
-        /// Row k in proportion to 1 / (k + 1)^0.99.
-        case zipfian
-        /// What YCSB calls zipfian: ten billion zipfian ranks, hashed onto the rows.
-        case scrambled
-        /// Zipfian, with the newest row as the most popular one.
-        case latest
-        /// 80% of the requests go to 20% of the rows.
-        case hotspot
     }
 
     /// When the measured part ends.
@@ -125,7 +113,7 @@ package struct BenchPlan: Sendable {
     package var readPercent: Int?
     /// Whether to write the rows before a workload that reads.
     package var isPreloading = true
-    package var distribution: Distribution?
+    package var distribution: RowDistribution?
     /// Nil for different requests in each run.
     package var seed: UInt64?
     /// For the `user` workload.
@@ -218,7 +206,7 @@ package struct BenchPlan: Sendable {
     var valueSize: Int {
         workload == .counter || workload == .bank ? 8 : valueByteCount ?? (workload.isYCSB ? 100 : 34)
     }
-    var rowDistribution: Distribution {
+    var rowDistribution: RowDistribution {
         distribution ?? (workload == .ycsbD ? .latest : workload.isYCSB ? .scrambled : .uniform)
     }
 

@@ -1,3 +1,5 @@
+package import LoadGeneration
+
 /// A latency target such as `p99<5ms`, or a comma-separated list of them.
 package struct LatencyObjective: Sendable, Equatable, CustomStringConvertible {
     private struct Limit: Equatable {

@@ -1,17 +1,10 @@
 import CQL
+package import LoadGeneration
 import Primitives
 import YAML
 
 /// A cassandra-stress profile: a table, the distributions of its values, and its queries.
 package struct LoadProfile: Sendable {
-    /// How the values of a column are distributed.
-    struct Column: Sendable {
-        var size: ValueDistribution = ColumnValues.usualSize
-        var population: ValueDistribution = ColumnValues.usualPopulation
-        /// For a clustering column, the number of values under each value of the preceding column.
-        var cluster: ValueDistribution = .fixed(1)
-    }
-
     struct Query: Sendable {
         let name: String
         let text: String
@@ -31,7 +24,7 @@ package struct LoadProfile: Sendable {
     private(set) var keyspaceDefinition: String?
     /// The table definition, followed by any extra definitions.
     private(set) var definitions: [String] = []
-    private(set) var columns: [String: Column] = [:]
+    private(set) var columns: [String: ColumnDistributions] = [:]
     private(set) var insert = BatchPlan(type: .logged, partitions: .fixed(1), rows: .all)
     private(set) var condition: String?
     private(set) var queries: [Query] = []
@@ -58,7 +51,8 @@ package struct LoadProfile: Sendable {
     package var queryNames: [String] { queries.map(\.name) + rangeQueries.map(\.name) }
 
     init(
-        keyspace: String, table: String, keyspaceDefinition: String?, definitions: [String], columns: [String: Column],
+        keyspace: String, table: String, keyspaceDefinition: String?, definitions: [String],
+        columns: [String: ColumnDistributions],
         queries: [Query]
     ) {
         self.keyspace = keyspace
@@ -98,7 +92,7 @@ package struct LoadProfile: Sendable {
 
     private mutating func addColumn(_ value: YAMLValue) throws(BenchError) {
         var name: String?
-        var column = Column()
+        var column = ColumnDistributions()
         for (key, part) in try ProfilePart.entries(value, of: "columnspec") {
             let text: String = try ProfilePart.text(part, key)
             switch key.lowercased() {

@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Environment
 package import Histogram
+package import LoadGeneration
 
 /// The time and resources that a phase used.
 package struct TimeUsed: Sendable, Equatable {

@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import LoadGeneration
 
 /// Produces warnings about conditions that may make a result misleading.
 package enum BenchWarnings {

@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// Formats a benchmark's output: a single run, or several runs followed by a comparison table.
 package enum ComparisonText {
     package static func json(_ reports: [BenchReport]) -> String {

@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// Formats the progress line for the last second.
 enum ProgressLine {
     /// - Parameter left: the seconds until the measurement ends; nil if unknown.

@@ -1,4 +1,5 @@
 import CQL
+import LoadGeneration
 import Primitives
 
 /// The rows that a profile writes in one row layout, as encoded values.

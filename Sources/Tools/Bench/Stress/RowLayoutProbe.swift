@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// Detects whether a profile's table has the legacy row layout, by reading a sample of rows.
 ///
 /// Nothing but its rows says which layout a table has. The evidence is a stored legacy row that its partition number

@@ -1,3 +1,5 @@
+import LoadGeneration
+
 /// The arguments of a cassandra-stress command line, grouped by option.
 ///
 ///     user profile=a.yaml ops(insert=1) n=100 -rate threads=50 -node 10.0.0.1

@@ -2,6 +2,7 @@ import CQL
 import DataModel
 package import Driver
 import Environment
+package import LoadGeneration
 import Primitives
 
 /// A parsed cassandra-stress command line.

@@ -1,4 +1,5 @@
 import DataModel
+import LoadGeneration
 
 /// The predefined table of the cassandra-stress commands `write`, `read` and `mixed`, or of the counter commands.
 struct StressTable: Sendable {
@@ -62,8 +63,8 @@ struct StressTable: Sendable {
 extension LoadProfile {
     /// Creates the profile that is equivalent to a predefined cassandra-stress command.
     init(_ table: StressTable) {
-        var columns: [String: Column] = ["key": Column(size: .fixed(table.keySize))]
-        for name in table.columns { columns[name] = Column(size: table.valueSize) }
+        var columns: [String: ColumnDistributions] = ["key": ColumnDistributions(size: .fixed(table.keySize))]
+        for name in table.columns { columns[name] = ColumnDistributions(size: table.valueSize) }
         let names: String = table.columns.map(CQLIdentifier.quoted).joined(separator: ", ")
         let read = Query(name: "read", text: "SELECT \(names) FROM \(table.name) WHERE key = ?", isOfAnyRow: false)
         self.init(

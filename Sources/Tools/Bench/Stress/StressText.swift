@@ -1,4 +1,5 @@
 import Histogram
+import LoadGeneration
 
 /// Formats progress and results as cassandra-stress does, for users and scripts that expect its output. Java's garbage
 /// collection statistics are omitted.

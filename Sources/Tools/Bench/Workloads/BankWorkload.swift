@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 import Environment
+import LoadGeneration
 
 /// Transfers between accounts. They stay within groups of ten, so that one transaction can check the total of a group.
 enum BankWorkload {

@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Driver
+import LoadGeneration
 
 /// The workload that a profile describes. Its table must already exist.
 struct ProfileWorkload {
@@ -22,7 +23,7 @@ struct ProfileWorkload {
             keys = columns.filter { $0.kind == "partition_key" }.map { key in
                 // The type does not affect which partition numbers share a key.
                 StressValues(
-                    name: key.name, type: .bigint, profile.columns[key.name] ?? LoadProfile.Column(),
+                    name: key.name, type: .bigint, profile.columns[key.name] ?? ColumnDistributions(),
                     origin: .partitionNumber(multiplier: multiplier))
             }
         }
@@ -194,7 +195,7 @@ struct ProfileWorkload {
     }
 
     private func source(_ name: String, _ type: CQLType, draw: Int? = nil) -> MarkerSource {
-        let column: LoadProfile.Column = profile.columns[name] ?? LoadProfile.Column()
+        let column: ColumnDistributions = profile.columns[name] ?? ColumnDistributions()
         let isKey: Bool = columns.contains { $0.name == name && $0.kind == "partition_key" }
         if let table = profile.standardTable, table.isCounter, !isKey { return .number(.drawn(table.increment)) }
         if let multiplier = plan.generator.multiplier(revisitCount: plan.revisitCount) {

@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Driver
+import LoadGeneration
 import Primitives
 
 /// Runs the user's statements on existing tables, with values sampled from their rows.

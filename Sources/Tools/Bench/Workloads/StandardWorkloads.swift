@@ -1,4 +1,5 @@
 import CQL
+import LoadGeneration
 
 /// The built-in workloads.
 extension WorkloadPlan {

@@ -42,7 +42,7 @@ enum BatchBounds {
 
     private static func words(_ text: String) -> [String] {
         TextSpans(text).spans.filter { $0.kind == .code }.flatMap { span in
-            span.text.split { !Completion.isWordCharacter($0) }.map { $0.lowercased() }
+            span.text.split { !Vocabulary.isWordCharacter($0) }.map { $0.lowercased() }
         }
     }
 

@@ -177,8 +177,8 @@ package enum ClientCommand: Equatable, Sendable {
 }
 
 /// Splits a command into words at unquoted whitespace.
-enum CommandWords {
-    static func split(_ text: String) -> [String] {
+package enum CommandWords {
+    package static func split(_ text: String) -> [String] {
         var words: [String] = []
         var word = ""
         var quote: Unicode.Scalar?
@@ -199,7 +199,7 @@ enum CommandWords {
     }
 
     /// Strips single or double quotes and unescapes doubled quotes. Returns other words unchanged.
-    static func unquoted(_ word: String) -> String {
+    package static func unquoted(_ word: String) -> String {
         let scalars: String.UnicodeScalarView = word.unicodeScalars
         guard let quote = scalars.first, quote == "'" || quote == "\"", scalars.dropFirst().last == quote else {
             return word

@@ -1,22 +1,24 @@
 /// Consistency levels for one statement, as in `CONSISTENCY QUORUM SELECT …`.
 ///
 /// The statement starts on the same line. At the end of a line, the same words set the session's level.
-struct LevelPrefix {
+package struct LevelPrefix {
     /// The CONSISTENCY and SERIAL CONSISTENCY commands before the statement, which may be `.improper`.
     private(set) var commands: [ClientCommand] = []
-    let statement: String
+    package let statement: String
 
     /// The words that can start the statement. DESCRIBE reads no replicas.
-    static let verbs: [String] = SyntaxMatch([]).keywords.filter { !["DESCRIBE", "APPLY", "COMMIT"].contains($0) }
+    package static let verbs: [String] = SyntaxMatch([]).keywords.filter {
+        !["DESCRIBE", "APPLY", "COMMIT"].contains($0)
+    }
 
     /// Nil unless the text has both a level and a statement.
     ///
     /// A misspelled level such as `LOCAL QUORUM` is still a prefix. Otherwise the parts of its batch would run one by one.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         var rest: Substring = Substring(text)
         var words: [String] = []
         while true {
-            let word: Substring = rest.prefix { Completion.isWordCharacter($0) }
+            let word: Substring = rest.prefix { Vocabulary.isWordCharacter($0) }
             let name: String = word.uppercased()
             guard !name.isEmpty, ["CONSISTENCY", "SERIAL"].contains(words.first ?? name) else { return nil }
             if LevelPrefix.verbs.contains(name) { break }
@@ -30,7 +32,7 @@ struct LevelPrefix {
     }
 
     /// Returns the leading clauses of the form `[SERIAL] CONSISTENCY level`. `ClientCommand` checks their levels.
-    static func clauses(atStartOf words: [String]) -> [ArraySlice<String>] {
+    package static func clauses(atStartOf words: [String]) -> [ArraySlice<String>] {
         var clauses: [ArraySlice<String>] = []
         while true {
             let start: Int = clauses.last?.endIndex ?? 0

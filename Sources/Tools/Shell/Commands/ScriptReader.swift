@@ -26,7 +26,7 @@ package struct ScriptReader {
     package var isInsideStatement: Bool { splitter.remainder != .nothing || batch != nil }
 
     /// Whether the next line continues a string, a quoted name or a comment.
-    var isInsideText: Bool { ![.nothing, .statement, .batch].contains(splitter.remainder) }
+    package var isInsideText: Bool { ![.nothing, .statement, .batch].contains(splitter.remainder) }
 
     var isInsideComment: Bool { splitter.remainder == .comment }
 

@@ -1,20 +1,20 @@
 /// Divides typed text, which may be incomplete, into code, quoted text and comments.
-struct TextSpans {
-    enum Kind {
+package struct TextSpans {
+    package enum Kind {
         case code, string, quotedName, comment
     }
 
     /// Each text includes its quotes or comment marks.
-    private(set) var spans: [(kind: Kind, text: String)] = []
+    package private(set) var spans: [(kind: Kind, text: String)] = []
     /// Whether the last span lacks its closing mark.
-    private(set) var isOpen: Bool = false
+    package private(set) var isOpen: Bool = false
 
     private static let marks: [(open: String, close: String, kind: Kind)] = [
         ("'", "'", .string), ("$$", "$$", .string), ("\"", "\"", .quotedName),
         ("--", "\n", .comment), ("//", "\n", .comment), ("/*", "*/", .comment),
     ]
 
-    init(_ text: String) {
+    package init(_ text: String) {
         var rest: Substring.UnicodeScalarView = Substring(text).unicodeScalars
         while !rest.isEmpty {
             let start: String.Index = rest.startIndex
@@ -35,5 +35,5 @@ struct TextSpans {
     }
 
     /// The text with a space in place of each comment.
-    var withoutComments: String { spans.map { $0.kind == .comment ? " " : $0.text }.joined() }
+    package var withoutComments: String { spans.map { $0.kind == .comment ? " " : $0.text }.joined() }
 }

@@ -35,7 +35,7 @@ package struct CopyCommand: Equatable, Sendable {
     }
 
     /// Whether a text is a COPY FROM STDIN, even one with invalid options.
-    static func readsInput(_ text: String) -> Bool {
+    package static func readsInput(_ text: String) -> Bool {
         guard text.drop(while: \.isWhitespace).prefix(4).lowercased() == "copy" else { return false }
         let words: [CopyWord] = CopyWord.split(TextSpans(text).withoutComments.lowercased())
         return zip(words, words.dropFirst()).contains { $0 == .name("from") && $1 == .name("stdin") }

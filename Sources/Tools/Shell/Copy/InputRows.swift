@@ -115,7 +115,7 @@ struct InputRows {
             isCode ? word.prefix { !";*'\"".contains($0) } : word.dropLast(word.last == ";" ? 1 : 0))
         switch ClientCommand.parse(name) {
         case .unknownShortcut: return false
-        case nil: return Completion.statementStarts.contains(name.uppercased())
+        case nil: return Vocabulary.statementStarts.contains(name.uppercased())
         default: return true
         }
     }

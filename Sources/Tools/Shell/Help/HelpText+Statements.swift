@@ -125,7 +125,7 @@ extension HelpText {
               SELECT * FROM changes(visits) WHERE position = 'now' AND wait = 5s;
             """),
         HelpTopic(
-            "TYPES", aliases: Completion.types.filter { $0 != "vector" }.map { $0.uppercased() },
+            "TYPES", aliases: Vocabulary.types.filter { $0 != "vector" }.map { $0.uppercased() },
             """
             Text         text varchar ascii        'it''s'
             Integers     tinyint smallint int bigint varint counter
@@ -180,7 +180,7 @@ extension HelpText {
             + "To define your own, see HELP CREATE FUNCTION and HELP CREATE AGGREGATE.\n\n"
             + "  SELECT to_date(at), writetime(who), cast(at AS text) FROM visits;")
 
-    static let functionGroups: [(title: String, names: String)] = [
+    package static let functionGroups: [(title: String, names: String)] = [
         ("Aggregates", "count min max sum avg"),
         ("Keys and cells", "token ttl writetime maxwritetime"),
         ("Identifiers", "uuid now current_timeuuid min_timeuuid max_timeuuid"),

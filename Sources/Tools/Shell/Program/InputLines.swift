@@ -26,7 +26,7 @@ package final class InputLines: Sendable {
     package var fault: UnreadableText? { state.withLock { $0.fault } }
 
     /// How the last line ended. Inside a quoted CSV field, that is part of the value.
-    var lineEnd: String { state.withLock { $0.lines.lineEnd } }
+    package var lineEnd: String { state.withLock { $0.lines.lineEnd } }
 
     /// Takes a line that has already arrived.
     func buffered() -> String? {
@@ -52,7 +52,7 @@ package final class InputLines: Sendable {
     }
 
     /// Restarts in UTF-8, with the keys that the line editor has read but not used.
-    func restart(typed: [UInt8]) {
+    package func restart(typed: [UInt8]) {
         state.withLock { $0 = State(decoder: ExplainingDecoder()) }
         if !typed.isEmpty { _ = receive(typed) }
     }
@@ -73,12 +73,12 @@ package final class InputLines: Sendable {
     }
 
     /// Appends text to the buffer, ahead of any input that has not arrived yet.
-    func put(_ text: [UInt8]) {
+    package func put(_ text: [UInt8]) {
         state.withLock { $0.lines.append(text) }
     }
 
     /// Takes the buffered input that has not been read.
-    func takeRest() -> [UInt8] {
+    package func takeRest() -> [UInt8] {
         state.withLock { $0.lines.takeRest() }
     }
 
@@ -86,7 +86,7 @@ package final class InputLines: Sendable {
     var hasMoreSoon: Bool { terminal.hasInput(withinMilliseconds: 10) }
 
     /// Waits for the next line. Returns nil at the end.
-    func next() -> String? {
+    package func next() -> String? {
         while true {
             if let line = buffered() { return line }
             guard wait() else { return buffered() }

@@ -1,10 +1,10 @@
-import Environment
+package import Environment
 import Synchronization
 
 /// Runs shell work that the user can cancel with Ctrl-C.
 ///
 /// It runs on the last event loop, which has no connections if there are several, because commands may block on input.
-final class InterruptibleWork: Sendable {
+package final class InterruptibleWork: Sendable {
     private struct State {
         var work: (any BackgroundWork)?
         var isInterrupted = false
@@ -18,7 +18,7 @@ final class InterruptibleWork: Sendable {
     private let state = Mutex(State())
 
     /// Runs `body`, and cancels it on an interrupt.
-    func run<Value: Sendable>(
+    package func run<Value: Sendable>(
         on host: Host, _ body: @escaping @Sendable () async -> Value
     ) async -> (value: Value?, isInterrupted: Bool) {
         let holder = ValueHolder<Value>()
@@ -40,12 +40,12 @@ final class InterruptibleWork: Sendable {
     }
 
     /// Returns and clears an interrupt that arrived while idle. Otherwise it would cancel the next work.
-    func takeInterrupt() -> Bool {
+    package func takeInterrupt() -> Bool {
         state.withLock { exchange(&$0.isInterrupted, with: false) }
     }
 
     /// Cancels the running work. Returns false if it was already interrupted.
-    func interrupt() -> Bool {
+    package func interrupt() -> Bool {
         let (work, isFirst): ((any BackgroundWork)?, Bool) = state.withLock { state in
             defer { state.isInterrupted = true }
             return (state.work, !state.isInterrupted)

@@ -139,6 +139,10 @@ extension ShellOptions {
     /// A setting whose value cannot be used.
     package struct ConfigurationFault: Error, Equatable {
         package let message: String
+
+        package init(message: String) {
+            self.message = message
+        }
     }
 
     /// Applies the settings of a file. Command-line options must be applied afterward.

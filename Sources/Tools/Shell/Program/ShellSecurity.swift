@@ -1,4 +1,4 @@
-import Environment
+package import Environment
 
 /// The shell's TLS settings, from the `[ssl]` section of cqlshrc and from the command line.
 package struct ShellSecurity: Equatable, Sendable {
@@ -52,7 +52,7 @@ package struct ShellSecurity: Equatable, Sendable {
     ///   - verifiesAddresses: whether each node's certificate must match its own address instead of `hostName`.
     ///   - home: the expansion of a leading `~` in a path.
     /// - Throws: a `ShellOptions.ConfigurationFault` that names the faulty file.
-    func prepare(
+    package func prepare(
         for hostName: String, verifiesAddresses: Bool = false, home: String?, _ files: any ShellFiles, _ host: Host
     ) async throws -> any TransportSecurity {
         var wanted = ClientSecurity()

@@ -14,7 +14,7 @@ actor SchemaNames {
         self.client = client
     }
 
-    func candidates(for subject: Completion.Subject) async -> [String] {
+    func candidates(for subject: CompletionSubject) async -> [String] {
         switch subject {
         case .keywords(let words): return words
         case .keyspaces: return quoted(await keyspaceNames())

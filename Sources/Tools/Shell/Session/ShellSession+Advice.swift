@@ -66,7 +66,7 @@ extension ShellSession {
         case .keyspace(let name): return StatementAdvice.onName(name, among: await schema.keyspaceNames())
         case .table(let name):
             // The keyspace either qualifies the table name or is the current one.
-            let word: Substring? = statement.split { !Completion.isWordCharacter($0) && $0 != "." }
+            let word: Substring? = statement.split { !Vocabulary.isWordCharacter($0) && $0 != "." }
                 .first { $0.lowercased().hasSuffix("." + name.lowercased()) }
             let keyspace: String? = word.map { String($0.prefix { $0 != "." }) } ?? client?.keyspace
             guard let keyspace else { return nil }

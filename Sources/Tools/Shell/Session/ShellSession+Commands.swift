@@ -64,7 +64,7 @@ extension ShellSession {
 
     private func improperAdvice(_ name: String) -> String {
         switch name {
-        case "CONSISTENCY": " The levels are \(Completion.levels.joined(separator: ", "))."
+        case "CONSISTENCY": " The levels are \(Vocabulary.levels.joined(separator: ", "))."
         case "SERIAL CONSISTENCY": " The levels are SERIAL and LOCAL_SERIAL."
         case "\\dt", "\\l": " It takes no argument; \\d <keyspace> describes a keyspace and its tables."
         default: HelpText.text(name) == nil ? "" : " HELP \(name) shows the syntax."

@@ -2,7 +2,7 @@ import Environment
 
 extension ShellSession {
     /// Returns the completion candidates at the cursor.
-    package func candidates(for subject: Completion.Subject, startingWith prefix: String = "") async -> [String] {
+    package func candidates(for subject: CompletionSubject, startingWith prefix: String = "") async -> [String] {
         if subject == .files { return await filePaths(prefix) }
         // Other clients change the schema, so nothing is cached. Ctrl-C cannot end this wait, so it is short.
         return await followUp { await SchemaNames($0).candidates(for: subject) } ?? []

@@ -35,14 +35,14 @@ package actor ShellSession {
         var language: String
     }
 
-    let options: ShellOptions
+    package nonisolated let options: ShellOptions
     let isInteractive: Bool
     let isColored: Bool
     let terminal: any ShellTerminal
     let files: any ShellFiles
     let host: Host
     /// What Ctrl-C cancels.
-    let running: InterruptibleWork = InterruptibleWork()
+    package nonisolated let running: InterruptibleWork = InterruptibleWork()
     var settings: Settings
     var user: String?
     var client: CQLSession? { didSet { schema = SchemaNames(client) } }
@@ -56,13 +56,13 @@ package actor ShellSession {
     /// The number of errors reported.
     package private(set) var complaintCount = 0
     /// The number of errors reported while ON ERROR STOP was in effect.
-    private(set) var stoppingComplaintCount: Int = 0
+    package private(set) var stoppingComplaintCount: Int = 0
     /// The script statements in flight, oldest first.
     var inFlight: [StatementInFlight] = []
     var inFlightByteCount = 0
     var timestamps = WriteTimestamps()
     /// Standard input, shared by piped scripts and COPY FROM STDIN.
-    let inputLines: InputLines
+    package nonisolated let inputLines: InputLines
     private var inputRows: InputRows { InputRows(inputLines: inputLines) }
     /// The nesting depth of SOURCE.
     var sourceDepth = 0

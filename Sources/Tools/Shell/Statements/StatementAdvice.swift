@@ -21,7 +21,7 @@ package enum StatementAdvice {
         }
         let before = String(
             decoding: Array(shown.utf16.prefix(isEnd ? shown.utf16.count : max(0, column))), as: UTF16.self)
-        let word = String(shown.dropFirst(before.count).prefix { Completion.isWordCharacter($0) })
+        let word = String(shown.dropFirst(before.count).prefix { Vocabulary.isWordCharacter($0) })
         // The text after the error may contain a password.
         let visible: String = hasPassword ? before + word : String(shown)
         let advice: String? =
@@ -65,7 +65,7 @@ package enum StatementAdvice {
         let keyword: String? = expected(message)
         if isEnd { return "The statement is not complete" + (keyword.map { ": \($0) is missing." } ?? ".") }
         if let keyword, !isAlike(word, keyword) { return "Expected here: \(keyword)" }
-        let known: [String] = Completion.keywords + Completion.statementStarts
+        let known: [String] = Vocabulary.keywords + Vocabulary.statementStarts
         guard word.count > 2, !known.contains(word.uppercased()) else { return nil }
         guard let meant = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isAlike(word, meant)
         else { return nil }

@@ -3,6 +3,7 @@ import DataModel
 import Driver
 import Environment
 import Shell
+import ShellConsole
 import SimulatedHost
 import Synchronization
 import Testing

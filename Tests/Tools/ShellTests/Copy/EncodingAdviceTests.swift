@@ -1,6 +1,7 @@
 import Environment
 import Primitives
 import Shell
+import ShellConsole
 import Testing
 
 @testable import DriverTests

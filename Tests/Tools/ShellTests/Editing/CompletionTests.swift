@@ -1,4 +1,5 @@
 import Shell
+import ShellConsole
 import Testing
 
 @Suite struct CompletionTests {

@@ -1,5 +1,6 @@
 import CQL
 import Shell
+import ShellConsole
 import Testing
 
 /// An example of each kind of statement. Its words in capitals must be completed.

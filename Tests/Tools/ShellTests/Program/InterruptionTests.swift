@@ -3,6 +3,7 @@ import DataModel
 import Driver
 import Environment
 import Shell
+import ShellConsole
 import Synchronization
 import Testing
 

@@ -1,5 +1,6 @@
 import Driver
 import Shell
+import ShellConsole
 import Testing
 
 @Suite struct LoginSourcesTests {

@@ -1,5 +1,6 @@
 import DataModel
 import Shell
+import ShellConsole
 import Testing
 
 @testable import DriverTests

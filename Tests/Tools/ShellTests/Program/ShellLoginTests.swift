@@ -1,6 +1,7 @@
 import CQL
 import Environment
 import Shell
+import ShellConsole
 import Testing
 
 @testable import DriverTests

@@ -4,6 +4,7 @@ import Driver
 import Environment
 import Primitives
 import Shell
+import ShellConsole
 import Synchronization
 import Testing
 

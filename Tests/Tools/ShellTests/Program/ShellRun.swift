@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Environment
 import Shell
+import ShellConsole
 import Synchronization
 import Testing
 
