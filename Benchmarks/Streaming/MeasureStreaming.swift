@@ -45,7 +45,7 @@ enum MeasureStreaming {
             let target = try await StreamingNode.start(isWhole ? 2 : 3, folder: "\(folder)/\(name)", wholeByteCount: 0)
             source.meet(target)
             target.meet(source)
-            let part = StreamReceiver.Part(tables: [table], ranges: [.wholeRing], sources: [source.member.id])
+            let part = StreamReceiver.Part(tables: [table], ranges: .wholeRing, sources: [source.member.id])
             let pull = StreamReceiver.Pull(
                 id: UUID(high: 1, low: UInt64(name.utf8.count)), title: "Rebuild", parts: [part], includesPaxos: false)
             let start: UInt64 = target.host.time.monotonicNanoseconds

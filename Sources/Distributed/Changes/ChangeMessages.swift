@@ -1,7 +1,6 @@
 import Coordination
 import DataModel
 import Primitives
-import Storage
 
 /// Requests a node's feed status, and advances its clock to `time`. See docs/formats/changes.md.
 struct StatusRequest: Sendable {

@@ -1,6 +1,5 @@
 package import DataModel
 package import Primitives
-package import Storage
 
 /// Selects the archived mutations that a restore replays from one node's segments. A pure value.
 package struct ReplayFilter {

@@ -70,20 +70,6 @@ package struct LeafGrid: Hashable, Sendable {
 }
 
 extension RingRange {
-    /// The tokens of a range that does not wrap, or nil if it is empty.
-    package var tokens: ClosedRange<Token>? {
-        let last: Token = end == .minimum ? .maximum : end
-        guard start < last else { return nil }
-        return Token(ordinal: start.ordinal + 1)...last
-    }
-
-    package init(_ tokens: ClosedRange<Token>) {
-        let start: UInt64 = tokens.lowerBound.ordinal
-        self.init(
-            after: Token(ordinal: start == 0 ? 0 : start - 1),
-            through: tokens.upperBound == .maximum ? .minimum : tokens.upperBound)
-    }
-
     /// Returns the intersection of this range, which must not wrap, with one that may.
     package func intersection(_ other: RingRange) -> [RingRange] {
         guard let own = tokens else { return [] }

@@ -3,7 +3,7 @@ package import Coordination
 package import DataModel
 package import Environment
 package import Primitives
-package import Storage
+import Storage
 import Synchronization
 
 /// For each table and token, the time up to which all writes are known to be on all replicas. Only older tombstones may

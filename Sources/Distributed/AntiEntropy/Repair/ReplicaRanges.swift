@@ -1,5 +1,5 @@
 package import Cluster
-package import Storage
+package import DataModel
 
 /// The token ranges of a keyspace in which one node's tombstones matter to other replicas. A pure value.
 ///
@@ -14,7 +14,7 @@ package struct ReplicaRanges: Hashable, Sendable {
     /// The ranges for a table that exists only on this node.
     package static let local = ReplicaRanges(shared: .none, pending: .none)
     /// The ranges for a table that every node has.
-    package static let everywhere = ReplicaRanges(shared: TokenRanges([RingRange.wholeRing]), pending: .none)
+    package static let everywhere = ReplicaRanges(shared: .wholeRing, pending: .none)
 
     package init(shared: TokenRanges, pending: TokenRanges) {
         self.shared = shared
@@ -31,7 +31,7 @@ package struct ReplicaRanges: Hashable, Sendable {
 
     /// Adds the ranges that former replicas never streamed. A rebuild, or undoing the change, brings their rows back.
     package mutating func expectOlderRows(in retained: RetainedRanges, of keyspace: String) {
-        let kept: [RingRange] = retained.unstreamed(of: keyspace)
-        if !kept.isEmpty { pending = TokenRanges(pending.runs + TokenRanges(kept).runs) }
+        let kept: TokenRanges = retained.unstreamed(of: keyspace)
+        if !kept.isEmpty { pending = pending.union(kept) }
     }
 }

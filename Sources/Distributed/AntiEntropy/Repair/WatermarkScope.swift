@@ -1,6 +1,5 @@
 package import Cluster
-import DataModel
-package import Storage
+package import DataModel
 
 /// The replicas that a keyspace's repair watermarks cover at one epoch. A pure value.
 ///

@@ -9,12 +9,12 @@ extension ChangePlan {
     ///   - streamed: the nodes whose streams the handover has waited for.
     ///   - time: in microseconds since 1970.
     func noteFeedLosses(
-        handingOver ranges: RangeSet, streamed: Set<NodeID>, at time: Int64, in metadata: inout ClusterMetadata
+        handingOver ranges: TokenRanges, streamed: Set<NodeID>, at time: Int64, in metadata: inout ClusterMetadata
     ) {
         if metadata.schema.changeFeeds.isEmpty { return }
         let losing: [String] = groups.filter { (group: Group) -> Bool in
             let moves: [RangeMove] = group.moves.filter { losesQuorum($0, streamed: streamed) }
-            return !RangeSet(moves.map(\.range)).intersection(ranges).isEmpty
+            return !TokenRanges(moves.map(\.range)).intersection(ranges).isEmpty
         }.flatMap(\.keyspaces)
         metadata.editFeeds(of: losing) { $0.addLoss(at: time) }
     }

@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 
 /// The work of a ring change, given which nodes are up: which nodes receive which ranges, from which sources, and which
 /// nodes block it. A pure value that every node can compute from the metadata.
@@ -64,7 +64,7 @@ package struct ChangePlan: Sendable {
 
     /// The nodes that still have to fetch data, sorted, with their ranges. Omits nodes that are down and are not waited
     /// for.
-    package var gains: [(node: NodeID, ranges: RangeSet)] {
+    package var gains: [(node: NodeID, ranges: TokenRanges)] {
         var gains: [NodeID: [RingRange]] = [:]
         for group in groups {
             for move in group.moves {
@@ -74,7 +74,7 @@ package struct ChangePlan: Sendable {
                 }
             }
         }
-        return gains.sorted { $0.key < $1.key }.map { ($0.key, RangeSet($0.value).subtracting(change.handedOver)) }
+        return gains.sorted { $0.key < $1.key }.map { ($0.key, TokenRanges($0.value).subtracting(change.handedOver)) }
             .filter { !$0.1.isEmpty }
     }
 
@@ -82,7 +82,7 @@ package struct ChangePlan: Sendable {
     /// replica to fetch from, and `rebuild` brings it what the former owner has retained.
     ///
     /// - Parameter streamed: the nodes whose streams the handover has waited for.
-    func noteMissed(_ ranges: RangeSet, streamed: Set<NodeID>, in metadata: inout ClusterMetadata) {
+    func noteMissed(_ ranges: TokenRanges, streamed: Set<NodeID>, in metadata: inout ClusterMetadata) {
         for group in groups {
             var missed: [NodeID: [RingRange]] = [:]
             var gained: [NodeID: [RingRange]] = [:]
@@ -97,10 +97,10 @@ package struct ChangePlan: Sendable {
                 }
             }
             for (node, moved) in gained {
-                metadata.noteGained(RangeSet(moved).intersection(ranges), by: node, of: group.keyspaces)
+                metadata.noteGained(TokenRanges(moved).intersection(ranges), by: node, of: group.keyspaces)
             }
             for (node, moved) in missed {
-                metadata.noteMissed(RangeSet(moved).intersection(ranges), by: node, of: group.keyspaces)
+                metadata.noteMissed(TokenRanges(moved).intersection(ranges), by: node, of: group.keyspaces)
             }
         }
     }
@@ -126,7 +126,7 @@ package struct ChangePlan: Sendable {
     private func areMostDown(_ nodes: [NodeID]) -> Bool { nodes.count(where: isAlive) * 2 < nodes.count }
 
     private func retain(
-        _ tokens: RangeSet, isPartial: Bool, in metadata: inout ClusterMetadata,
+        _ tokens: TokenRanges, isPartial: Bool, in metadata: inout ClusterMetadata,
         where isNeeded: (_ gainer: NodeID, RangeMove) -> Bool
     ) {
         guard metadata.formats >= .replicationChanges else { return }
@@ -137,9 +137,9 @@ package struct ChangePlan: Sendable {
             }
             // A node that has not cleared a range, or has not learned that it gained it, has stale rows in it.
             for (node, ranges) in given where !change.uncleared.contains(node) {
-                let needed: RangeSet = RangeSet(ranges).intersection(tokens)
+                let needed: TokenRanges = TokenRanges(ranges).intersection(tokens)
                 for name in metadata.keyspacesWithData(among: group.keyspaces) {
-                    let kept: RangeSet = needed.subtracting(metadata.gainedRanges(of: name, by: node))
+                    let kept: TokenRanges = needed.subtracting(metadata.gainedRanges(of: name, by: node))
                     metadata.retained[name, node].addUnstreamed(kept, isPartial: isPartial)
                 }
             }
@@ -157,7 +157,7 @@ package struct ChangePlan: Sendable {
                     near = near.filter { topology.member($0)?.datacenter == datacenter }
                 }
                 return near == [dead] && move.gainers.contains(where: isAlive)
-                    && !change.handedOver.intersection(RangeSet([move.range])).isEmpty
+                    && !change.handedOver.intersection(TokenRanges([move.range])).isEmpty
             }
         }.flatMap(\.keyspaces)
     }
@@ -237,7 +237,7 @@ package struct ChangePlan: Sendable {
         let alive: Set<NodeID> = Set(topology.members.map(\.id).filter(isAlive))
         var obstacles: Set<NodeID> = change.isForced ? [] : Set(unfenced(despite: alive))
         for group in groups where !group.isExpendable && !change.isAborting {
-            for move in group.moves where !change.handedOver.contains(RangeSet([move.range])) {
+            for move in group.moves where !change.handedOver.contains(TokenRanges([move.range])) {
                 for node in receivers(of: move)
                 where isAwaited(node, in: move) && (isAlive(node) || !isForced(past: node)) {
                     obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])

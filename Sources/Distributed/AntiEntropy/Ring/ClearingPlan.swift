@@ -1,4 +1,5 @@
 import Cluster
+import DataModel
 
 /// Which rows of an earlier ownership the members delete before a ring change begins.
 ///
@@ -6,7 +7,7 @@ import Cluster
 /// A node that regains those tokens in another keyspace clears that keyspace just before it fetches.
 struct ClearingPlan {
     /// The ranges of each gainer's request. Even an empty request deletes what the node has streamed away.
-    private(set) var requests: [NodeID: RangeSet] = [:]
+    private(set) var requests: [NodeID: TokenRanges] = [:]
     /// The gainers that may still hold stale rows after their request.
     private(set) var deferred: Set<NodeID> = []
 
@@ -17,30 +18,30 @@ struct ClearingPlan {
 
     private mutating func add(_ node: NodeID, _ plan: ChangePlan, _ begun: ClusterMetadata) {
         let skipsStreams: Bool = plan.change.isForced || plan.change.isWithoutData
-        var gained: RangeSet = RangeSet()
-        var stale: RangeSet = RangeSet()
+        var gained: TokenRanges = .none
+        var stale: TokenRanges = .none
         // Where no fetch follows, the request is the only chance to delete stale rows.
-        var urgent: RangeSet = RangeSet()
+        var urgent: TokenRanges = .none
         for group in plan.groups where !group.isExpendable {
             let moves: [RangeMove] = group.moves.filter { $0.gainers.contains(node) }
-            let ranges: RangeSet = RangeSet(moves.map(\.range))
+            let ranges: TokenRanges = TokenRanges(moves.map(\.range))
             let unfetched: [RangeMove] = moves.filter { skipsStreams || plan.lost.isSuperset(of: $0.before) }
-            let unconfirmed: RangeSet = RangeSet(
+            let unconfirmed: TokenRanges = TokenRanges(
                 group.keyspaces.flatMap { begun.retained[$0, node].deletable.ranges })
             gained = gained.union(ranges)
             stale = stale.union(unconfirmed.intersection(ranges))
-            urgent = urgent.union(unconfirmed.intersection(RangeSet(unfetched.map(\.range))))
+            urgent = urgent.union(unconfirmed.intersection(TokenRanges(unfetched.map(\.range))))
         }
         if gained.isEmpty { return }
-        let request: RangeSet = gained.subtracting(ClearingPlan.spared(by: node, in: begun)).union(urgent)
+        let request: TokenRanges = gained.subtracting(ClearingPlan.spared(by: node, in: begun)).union(urgent)
         requests[node] = request
         if !stale.subtracting(request).isEmpty { deferred.insert(node) }
     }
 
     /// The tokens that a node retains as unconfirmed in any keyspace in which it neither owns nor gains them.
-    private static func spared(by node: NodeID, in metadata: ClusterMetadata) -> RangeSet {
-        guard metadata.retained.entries.keys.contains(where: { $0.node == node }) else { return RangeSet() }
-        return metadata.ranges(ownedBy: node).reduce(RangeSet()) { spared, owned in
+    private static func spared(by node: NodeID, in metadata: ClusterMetadata) -> TokenRanges {
+        guard metadata.retained.entries.keys.contains(where: { $0.node == node }) else { return TokenRanges.none }
+        return metadata.ranges(ownedBy: node).reduce(TokenRanges.none) { spared, owned in
             spared.union(metadata.retained[owned.key, node].deletable.subtracting(owned.value))
         }
     }

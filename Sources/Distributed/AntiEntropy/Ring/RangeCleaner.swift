@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 import Environment
 import Primitives
 
@@ -13,9 +13,9 @@ actor RangeCleaner {
         /// The ranges that were streamed to their new owners.
         case streamed
         /// Also the unconfirmed ranges among these.
-        case unconfirmed(RangeSet)
+        case unconfirmed(TokenRanges)
         /// Only these ranges by keyspace, which the node is gaining and is about to fetch.
-        case regained([String: RangeSet])
+        case regained([String: TokenRanges])
     }
 
     private let host: Host
@@ -25,11 +25,11 @@ actor RangeCleaner {
     /// The metadata that the node has applied or is about to apply.
     private var metadata: ClusterMetadata?
     /// The ranges that storage currently keeps, by keyspace. Nil means everything.
-    private var inForce: [String: RangeSet]?
+    private var inForce: [String: TokenRanges]?
     private var withdrawalCount = 0
     /// The value of `inForce` when ranges were last cleared, and when that result expires. Older cleanups prove
     /// nothing, because an import can add rows at any token.
-    private var cleaned: (kept: [String: RangeSet]?, untilNanoseconds: UInt64)?
+    private var cleaned: (kept: [String: TokenRanges]?, untilNanoseconds: UInt64)?
     private var timer: (any BackgroundWork)?
     private var clearing: (any BackgroundWork)?
     private var clearingFailure: String?
@@ -57,7 +57,7 @@ actor RangeCleaner {
         let before: ClusterMetadata? = self.metadata
         self.metadata = metadata
         guard let inForce, let before, !RangeCleaner.placesAlike(before, metadata) else { return }
-        let needed: [String: RangeSet] = kept(in: metadata, .streamed)
+        let needed: [String: TokenRanges] = kept(in: metadata, .streamed)
         if inForce.allSatisfy({ name, ranges in needed[name].map(ranges.contains) ?? true }) { return }
         await withdraw()
     }
@@ -99,7 +99,7 @@ actor RangeCleaner {
 
     /// Runs a cleanup now. Returns false if the ring changed in the meantime, so that some data may be left.
     func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
-        let told: [String: RangeSet]? = await tell(extent, of: keyspaces)
+        let told: [String: TokenRanges]? = await tell(extent, of: keyspaces)
         let count: Int = withdrawalCount
         try await keeper.cleanup(keyspaces)
         return count == withdrawalCount && inForce == told
@@ -108,7 +108,7 @@ actor RangeCleaner {
     /// Deletes the node's data in ranges that it is already gaining. That includes the writes that it received as a
     /// pending replica. The old replicas met the consistency level without it, and the following fetch brings them
     /// back.
-    func discard(_ ranges: [String: RangeSet]) async throws {
+    func discard(_ ranges: [String: TokenRanges]) async throws {
         // Concurrent discards would interrupt each other.
         while isDiscarding { try await host.time.sleep(for: RangeCleaner.clearingPause) }
         isDiscarding = true
@@ -127,7 +127,7 @@ actor RangeCleaner {
     /// ownership have missed later deletions. Called once, before messages arrive.
     nonisolated func register(on messenger: any Messenger) {
         messenger.handle(.ringClear) { [self] message in
-            let ranges: RangeSet
+            let ranges: TokenRanges
             do {
                 ranges = try RingMessages.decodeRanges(message.body)
             } catch { throw Refusal(code: RingMessages.refusesMalformed, reason: "\(error)") }
@@ -139,7 +139,7 @@ actor RangeCleaner {
     }
 
     /// Starts or continues clearing ranges. Returns the reason why they are not clear yet, or nil if they are.
-    func clear(_ ranges: RangeSet) async throws -> String? {
+    func clear(_ ranges: TokenRanges) async throws -> String? {
         for _ in 0..<Int(RangeCleaner.clearingPatience / RangeCleaner.clearingPause) {
             guard let metadata, !isStopped else { return "it is starting or stopping" }
             if let cleaned, host.time.monotonicNanoseconds < cleaned.untilNanoseconds,
@@ -160,7 +160,7 @@ actor RangeCleaner {
         return "it is cleaning up the ranges that it is regaining"
     }
 
-    private func runClearing(_ ranges: RangeSet) async {
+    private func runClearing(_ ranges: TokenRanges) async {
         do {
             if try await clean(nil, .unconfirmed(ranges)) {
                 cleaned = (inForce, host.time.monotonicNanoseconds &+ RangeCleaner.clearedNanoseconds)
@@ -173,11 +173,11 @@ actor RangeCleaner {
 
     /// - Parameter keyspaces: the keyspaces that `extent` applies to. The others lose only what was streamed.
     @discardableResult
-    private func tell(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: RangeSet]? {
+    private func tell(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: TokenRanges]? {
         await enter()
         defer { leave() }
         guard let metadata else { return nil }
-        var wanted: [String: RangeSet] = kept(in: metadata, extent)
+        var wanted: [String: TokenRanges] = kept(in: metadata, extent)
         if let keyspaces {
             let isRecorded: Bool = metadata.formats >= .replicationChanges
             for (name, ranges) in kept(in: metadata, .streamed) where !keyspaces.contains(name) {
@@ -197,8 +197,8 @@ actor RangeCleaner {
         await keeper.keepOnly(nil)
     }
 
-    private func kept(in metadata: ClusterMetadata, _ extent: Extent) -> [String: RangeSet] {
-        var kept: [String: RangeSet] = metadata.ranges(ownedBy: local)
+    private func kept(in metadata: ClusterMetadata, _ extent: Extent) -> [String: TokenRanges] {
+        var kept: [String: TokenRanges] = metadata.ranges(ownedBy: local)
         #if PLANTS
         if Plant.isOn(.cleanUpWithoutProof) { return kept }
         #endif
@@ -209,7 +209,8 @@ actor RangeCleaner {
             case .unconfirmed(let ranges):
                 kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed.subtracting(ranges))
             case .regained(let ranges):
-                kept[name] = RangeSet.wholeRing.subtracting(ranges[name] ?? RangeSet()).union(retained.unstreamed)
+                kept[name] = TokenRanges.wholeRing.subtracting(ranges[name] ?? TokenRanges.none).union(
+                    retained.unstreamed)
             }
         }
         return kept
@@ -231,14 +232,14 @@ actor RangeCleaner {
 
 extension ClusterMetadata {
     /// The tokens of each keyspace that a node owns or is about to own.
-    package func ranges(ownedBy node: NodeID) -> [String: RangeSet] {
+    package func ranges(ownedBy node: NodeID) -> [String: TokenRanges] {
         let topology = Topology(self, local: node)
-        func ranges(_ placement: Placement) -> RangeSet {
-            RangeSet(placement.ranges(of: node) + placement.ranges(of: node, pending: true))
+        func ranges(_ placement: Placement) -> TokenRanges {
+            TokenRanges(placement.ranges(of: node) + placement.ranges(of: node, pending: true))
         }
-        var owned: [String: RangeSet] = [:]
+        var owned: [String: TokenRanges] = [:]
         for (strategy, keyspaces) in keyspacesByStrategy {
-            let placed: RangeSet = ranges(topology.placement(for: strategy))
+            let placed: TokenRanges = ranges(topology.placement(for: strategy))
             for keyspace in keyspaces {
                 let target: ReplicationStrategy? = replicationChange(of: keyspace).flatMap(topology.targetStrategy)
                 owned[keyspace] = target.map { placed.union(ranges(topology.placement(for: $0))) } ?? placed

@@ -1,4 +1,5 @@
 package import Cluster
+package import DataModel
 package import Primitives
 
 /// The ranges that a node fetches from peers, because it is about to own them or has lost their data.
@@ -8,12 +9,12 @@ package struct RangePull: Sendable, Hashable {
         package var strategy: ReplicationStrategy
         /// All tables of these keyspaces are fetched.
         package var keyspaces: [String]
-        package var ranges: RangeSet
+        package var ranges: TokenRanges
         /// The nodes whose rows are all fetched and merged: one node, or a majority of the previous replicas.
         package var sources: [NodeID]
 
         package init(
-            strategy: ReplicationStrategy, keyspaces: [String], ranges: RangeSet, sources: [NodeID]
+            strategy: ReplicationStrategy, keyspaces: [String], ranges: TokenRanges, sources: [NodeID]
         ) {
             self.strategy = strategy
             self.keyspaces = keyspaces
@@ -49,17 +50,17 @@ package protocol RangeReceiver: Sendable {
     ///   from all its sources. The whole part is reported before this returns.
     /// - Throws: if a part could not be fetched. Ranges that were already reported stay.
     func pull(
-        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
+        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: TokenRanges) async -> Void
     ) async throws
 
     /// The ranges of a keyspace in which this node lacks data that self-healing has yet to fetch.
-    func incompleteRanges(of keyspace: String) -> RangeSet
+    func incompleteRanges(of keyspace: String) -> TokenRanges
 }
 
 /// Removes the data that a node does not own.
 package protocol RangeKeeper: Sendable {
     /// Sets the ranges of each keyspace to keep. All others may be removed. Nil means that nothing may be removed.
-    func keepOnly(_ owned: [String: RangeSet]?) async
+    func keepOnly(_ owned: [String: TokenRanges]?) async
     /// Immediately removes the data outside those ranges, from the given keyspaces or, with nil, from all.
     func cleanup(_ keyspaces: [String]?) async throws
 }

@@ -1,14 +1,14 @@
 package import Cluster
-import DataModel
+package import DataModel
 
 /// The ranges that one node still has to fetch for a ring change, and their sources.
 package struct RangeSources: Sendable {
     /// What can be fetched now.
     package private(set) var parts: [RangePull.Part] = []
     /// For each group of keyspaces, all ranges that the node needs and that have not been handed over.
-    package private(set) var needed: [RangeSet] = []
+    package private(set) var needed: [TokenRanges] = []
     /// The ranges that need no fetch, because no other previous replica is left.
-    package private(set) var free: [RangeSet] = []
+    package private(set) var free: [TokenRanges] = []
     /// The nodes that are down and block a fetch.
     package private(set) var missing: [NodeID] = []
 
@@ -16,20 +16,20 @@ package struct RangeSources: Sendable {
     ///   - held: the ranges that the node already has, by the strategy of the group.
     ///   - isImpatient: see `ChangePlan.sources`.
     package init(
-        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: RangeSet], isImpatient: Bool = false
+        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: TokenRanges], isImpatient: Bool = false
     ) {
-        for group in plan.groups { add(group, plan, receiver, held[group.strategy] ?? RangeSet(), isImpatient) }
+        for group in plan.groups { add(group, plan, receiver, held[group.strategy] ?? TokenRanges.none, isImpatient) }
         missing = Set(missing).sorted()
     }
 
     private mutating func add(
-        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: RangeSet, _ isImpatient: Bool
+        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: TokenRanges, _ isImpatient: Bool
     ) {
         var needed: [RingRange] = []
         var free: [RingRange] = []
         var bySources: [[NodeID]: [RingRange]] = [:]
         for move in group.moves where plan.receivers(of: move).contains(receiver) {
-            let wanted: RangeSet = RangeSet([move.range]).subtracting(plan.change.handedOver)
+            let wanted: TokenRanges = TokenRanges([move.range]).subtracting(plan.change.handedOver)
             needed.append(contentsOf: wanted.ranges)
             let open: [RingRange] = wanted.subtracting(held).ranges
             if open.isEmpty { continue }
@@ -43,12 +43,13 @@ package struct RangeSources: Sendable {
                 bySources[found.sources, default: []].append(contentsOf: open)
             }
         }
-        self.needed.append(RangeSet(needed))
-        self.free.append(RangeSet(free))
+        self.needed.append(TokenRanges(needed))
+        self.free.append(TokenRanges(free))
         for (sources, ranges) in bySources.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
             parts.append(
                 RangePull.Part(
-                    strategy: group.strategy, keyspaces: group.keyspaces, ranges: RangeSet(ranges), sources: sources))
+                    strategy: group.strategy, keyspaces: group.keyspaces, ranges: TokenRanges(ranges), sources: sources)
+            )
         }
     }
 }

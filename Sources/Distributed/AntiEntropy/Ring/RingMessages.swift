@@ -1,4 +1,5 @@
-package import Cluster
+import Cluster
+package import DataModel
 package import Primitives
 
 /// The messages for ring changes.
@@ -44,16 +45,16 @@ package enum RingMessages {
         return (phase, epoch)
     }
 
-    package static func encode(_ ranges: RangeSet) -> [UInt8] {
+    package static func encode(_ ranges: TokenRanges) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
-        writer.write(ranges)
+        writer.write(ringRanges: ranges)
         return writer.array()
     }
 
-    package static func decodeRanges(_ body: [UInt8]) throws(DecodingError) -> RangeSet {
+    package static func decodeRanges(_ body: [UInt8]) throws(DecodingError) -> TokenRanges {
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
-        let ranges: RangeSet = try reader.readRangeSet(limit: maximumRangeCount)
+        let ranges: TokenRanges = try reader.readRingRanges(limit: maximumRangeCount)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
         return ranges
     }
@@ -61,7 +62,7 @@ package enum RingMessages {
     package static func encode(_ reception: RangeReception) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
         writer.write(reception.state.rawValue)
-        writer.write(reception.held)
+        writer.write(ringRanges: reception.held)
         let words: [UInt8] = Array(reception.words.utf8.prefix(maximumWordByteCount))
         writer.writeLength(words.count)
         writer.write(words)
@@ -74,7 +75,7 @@ package enum RingMessages {
         guard let state = RangeReception.State(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: 0, what: "an unknown state of a reception")
         }
-        let held: RangeSet = try reader.readRangeSet(limit: maximumRangeCount)
+        let held: TokenRanges = try reader.readRingRanges(limit: maximumRangeCount)
         let count: Int = try reader.readLength()
         guard count <= maximumWordByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
         let words = String(decoding: try reader.readArray(count), as: UTF8.self)
@@ -95,10 +96,10 @@ package struct RangeReception: Sendable, Hashable {
 
     package var state: State
     /// The ranges that the node has fetched completely.
-    package var held: RangeSet
+    package var held: TokenRanges
     package var words: String
 
-    package init(state: State, held: RangeSet, words: String) {
+    package init(state: State, held: TokenRanges, words: String) {
         self.state = state
         self.held = held
         self.words = words

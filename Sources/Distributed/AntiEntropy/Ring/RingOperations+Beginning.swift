@@ -201,7 +201,7 @@ extension RingOperations {
     ) async throws -> [NodeID] {
         guard present.formats >= .replicationChanges else { return [] }
         let clearing: ClearingPlan = ClearingPlan(plan(change, in: begun), for: present.members.map(\.id), in: begun)
-        let wanted: [NodeID: RangeSet] = clearing.requests
+        let wanted: [NodeID: TokenRanges] = clearing.requests
         var open: [NodeID] = wanted.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
             // A node that has come up since the barrier would keep the ranges that it still believes it owns.
@@ -210,7 +210,7 @@ extension RingOperations {
                 note(change, "Waiting for \(node) to answer before the change begins")
             }
             let done: [NodeID] = await RequestFanOut("clear ranges", to: current, of: host) { node in
-                await self.isCleared(wanted[node] ?? RangeSet(), at: node, for: change)
+                await self.isCleared(wanted[node] ?? TokenRanges.none, at: node, for: change)
             }.confirmedTargets()
             open.removeAll(where: done.contains)
             if done.count == asked.count { continue }
@@ -222,7 +222,7 @@ extension RingOperations {
         return clearing.deferred.union(open).sorted()
     }
 
-    private func isCleared(_ ranges: RangeSet, at node: NodeID, for change: RingChange) async -> Bool {
+    private func isCleared(_ ranges: TokenRanges, at node: NodeID, for change: RingChange) async -> Bool {
         let obstacle: String
         do {
             guard node == local else {

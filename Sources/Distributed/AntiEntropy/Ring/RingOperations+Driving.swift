@@ -35,7 +35,7 @@ extension RingOperations {
             return try await host.time.sleep(for: settings.interval)
         }
         if change.isAborting { return try await stepBack(change, in: metadata) }
-        let remaining: RangeSet = metadata.remaining(of: change)
+        let remaining: TokenRanges = metadata.remaining(of: change)
         let passed: UInt64 = self.passed[change.id] ?? 0
         // Streaming needs only the barrier for the start of the change. Ending it needs the barrier for the last
         // handover.
@@ -65,18 +65,18 @@ extension RingOperations {
     }
 
     /// Polls the receivers for their progress, and hands over the ranges that all of them have fetched.
-    private func gather(_ change: RingChange, _ remaining: RangeSet, in metadata: ClusterMetadata) async throws {
+    private func gather(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async throws {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
         let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
-        let gains: [(node: NodeID, ranges: RangeSet)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        let gains: [(node: NodeID, ranges: TokenRanges)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }
             .gains
         bypassed[change.id, default: []].formUnion(down)
-        var open = RangeSet()
+        var open = TokenRanges.none
         var words: [String] = []
         var fetching: [NodeID] = []
         for (node, needed) in gains {
             let reception: RangeReception? = await reception(of: change.id, at: node, in: metadata)
-            let held: RangeSet = reception?.held ?? RangeSet()
+            let held: TokenRanges = reception?.held ?? TokenRanges.none
             open = open.union(needed.subtracting(held))
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
@@ -84,8 +84,8 @@ extension RingOperations {
             }
             if let reception, !reception.words.isEmpty { words.append("\(node): \(reception.words)") }
         }
-        let ready: RangeSet = remaining.subtracting(open)
-        let affected: RangeSet = remaining.union(change.handedOver)
+        let ready: TokenRanges = remaining.subtracting(open)
+        let affected: TokenRanges = remaining.union(change.handedOver)
         let share: Double = affected.share > 0 ? 1 - remaining.subtracting(ready).share / affected.share : 1
         report(change, Progress(share: share, words: words.joined(separator: "; "), fetching: fetching))
         let now: UInt64 = host.time.monotonicNanoseconds
@@ -141,7 +141,7 @@ extension RingOperations {
 
     /// - Parameter streamed: the nodes that have streamed their part of the ranges, or nil if the change streams
     ///   nothing.
-    private func handOver(_ change: RingChange, _ ranges: RangeSet, streamed: Set<NodeID>?) async throws {
+    private func handOver(_ change: RingChange, _ ranges: TokenRanges, streamed: Set<NodeID>?) async throws {
         let now: Int64 = host.time.wallMicroseconds
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.change(change.id)?.driver == change.driver else { throw RingChangeRefused.superseded }

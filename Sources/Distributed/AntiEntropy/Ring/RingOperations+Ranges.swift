@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 import Environment
 import Primitives
 
@@ -29,7 +29,7 @@ extension RingOperations {
             guard before.placementEpoch == epoch else { return nil }
             var after: ClusterMetadata = before
             for (keyspace, node, ranges) in recovered {
-                let kept: RangeSet = after.retained[keyspace, node].unstreamed.intersection(ranges)
+                let kept: TokenRanges = after.retained[keyspace, node].unstreamed.intersection(ranges)
                 after.retainUnconfirmed(kept, of: keyspace, by: node)
             }
             after.expireFeeds(recoveredSince: before)
@@ -44,7 +44,8 @@ extension RingOperations {
         let cuts: RepairCuts = RepairCuts()
         for table in parts.repairTables() {
             var options: RepairOptions = RepairOptions(keyspace: table.keyspace)
-            for range in RangeSet(recovered.filter { $0.keyspace == table.keyspace }.flatMap(\.ranges.ranges)).ranges {
+            for range in TokenRanges(recovered.filter { $0.keyspace == table.keyspace }.flatMap(\.ranges.ranges)).ranges
+            {
                 options.range = range
                 let plan: RepairPlan = try RepairPlan(
                     options, tables: [table], topology: topology, local: local, isAlive: isAlive)
@@ -107,7 +108,7 @@ extension RingOperations {
     }
 
     /// Deletes this node's data in ranges from an earlier ownership, by keyspace. It must not have served them since.
-    package func discardStaleRows(in ranges: [String: RangeSet]) async throws { try await cleaner.discard(ranges) }
+    package func discardStaleRows(in ranges: [String: TokenRanges]) async throws { try await cleaner.discard(ranges) }
 
     /// Immediately removes the data of `keyspaces` that this node does not own.
     ///
@@ -159,7 +160,7 @@ extension RingOperations {
 
 /// The sources from which a rebuild fetches each range.
 struct RebuildPlan: Sendable {
-    typealias Recovery = (keyspace: String, node: NodeID, ranges: RangeSet)
+    typealias Recovery = (keyspace: String, node: NodeID, ranges: TokenRanges)
 
     private(set) var parts: [RangePull.Part] = []
     /// The ranges that are fetched from former owners that never streamed them. Omits ranges that are moving, because
@@ -181,7 +182,7 @@ struct RebuildPlan: Sendable {
         var soleReplicaFailure: RebuildFailure?
         for (strategy, names) in metadata.keyspacesByStrategy {
             for name in names where keyspaces?.contains(name) ?? true {
-                let keepers: [(node: NodeID, ranges: RangeSet)] = metadata.members
+                let keepers: [(node: NodeID, ranges: TokenRanges)] = metadata.members
                     .map { ($0.id, metadata.retained[name, $0.id].unstreamed) }.filter {
                         $0.0 != local && !$0.1.isEmpty
                     }
@@ -189,9 +190,9 @@ struct RebuildPlan: Sendable {
                 for placed in topology.placement(for: strategy).ranges where placed.replicas.contains(local) {
                     var failure: RebuildFailure = RebuildFailure(
                         keyspace: name, range: placed.range, datacenter: datacenter)
-                    var open = RangeSet([placed.range])
+                    var open = TokenRanges([placed.range])
                     for keeper in keepers {
-                        let common: RangeSet = keeper.ranges.intersection(RangeSet([placed.range]))
+                        let common: TokenRanges = keeper.ranges.intersection(TokenRanges([placed.range]))
                         if common.isEmpty { continue }
                         guard isAlive(keeper.node) else {
                             failure.formerOwner = metadata.member(keeper.node)?.internode.hostText
@@ -219,7 +220,7 @@ struct RebuildPlan: Sendable {
                 for (sources, ranges) in bySources.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
                     parts.append(
                         RangePull.Part(
-                            strategy: strategy, keyspaces: [name], ranges: RangeSet(ranges), sources: sources))
+                            strategy: strategy, keyspaces: [name], ranges: TokenRanges(ranges), sources: sources))
                 }
             }
         }
@@ -233,9 +234,9 @@ struct RebuildPlan: Sendable {
         let topology: Topology = Topology(metadata, local: .none)
         for (strategy, names) in metadata.keyspacesByStrategy {
             for source in Set(parts.flatMap(\.sources)) {
-                let owned: RangeSet = RangeSet(topology.placement(for: strategy).ranges(of: source))
+                let owned: TokenRanges = TokenRanges(topology.placement(for: strategy).ranges(of: source))
                 for part in parts where part.sources.contains(source) {
-                    let foreign: RangeSet = part.ranges.subtracting(owned)
+                    let foreign: TokenRanges = part.ranges.subtracting(owned)
                     for name in part.keyspaces where names.contains(name) {
                         guard metadata.retained[name, source].unstreamed.contains(foreign) else { return false }
                     }
@@ -250,7 +251,7 @@ struct RebuildPlan: Sendable {
     {
         metadata.retained.entries.contains { key, entry in
             key.keyspace == keyspace && !placed.replicas.contains(key.node)
-                && !entry.deletable.intersection(RangeSet([placed.range])).isEmpty
+                && !entry.deletable.intersection(TokenRanges([placed.range])).isEmpty
         }
     }
 

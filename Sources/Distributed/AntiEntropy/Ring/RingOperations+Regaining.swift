@@ -8,7 +8,7 @@ import Primitives
 struct RegainedRanges: Hashable, Sendable {
     let keyspace: String
     let keeper: NodeID
-    let ranges: RangeSet
+    let ranges: TokenRanges
     let replicas: [NodeID]
 }
 
@@ -21,11 +21,11 @@ extension ClusterMetadata {
         for (strategy, names) in keyspacesByStrategy {
             for name in names {
                 for member in members where member.state != .left {
-                    let released: RangeSet = before.retained[name, member.id].unstreamed
+                    let released: TokenRanges = before.retained[name, member.id].unstreamed
                         .subtracting(retained[name, member.id].unstreamed)
                     if released.isEmpty { continue }
                     for placed in topology.placement(for: strategy).ranges where placed.replicas.natural.count > 1 {
-                        let ranges: RangeSet = released.intersection(RangeSet([placed.range]))
+                        let ranges: TokenRanges = released.intersection(TokenRanges([placed.range]))
                         if ranges.isEmpty { continue }
                         found.append(
                             RegainedRanges(
@@ -91,7 +91,7 @@ extension RingOperations {
     func failure(retaining keyspaces: [String], in metadata: ClusterMetadata) -> RingFailure {
         let owned: [RebuildPlan.Recovery] = ownedUnstreamed(in: metadata)
         let foreign: [String] = keyspaces.filter { name in
-            let ranges: RangeSet = owned.first { $0.keyspace == name }?.ranges ?? RangeSet([])
+            let ranges: TokenRanges = owned.first { $0.keyspace == name }?.ranges ?? TokenRanges.none
             return !metadata.retained[name, local].unstreamed.subtracting(ranges).isEmpty
         }
         return foreign.isEmpty ? .repairsRegained(keyspaces: keyspaces) : .retainsRanges(keyspaces: foreign)
@@ -134,7 +134,7 @@ extension RingOperations {
                 $0.replicas.natural.contains(local) && $0.replicas.natural.allSatisfy(accepts)
             }.map(\.range)
             for name in names where !metadata.isChangingReplication(of: name) {
-                let ranges: RangeSet = metadata.retained[name, local].unstreamed.intersection(RangeSet(owned))
+                let ranges: TokenRanges = metadata.retained[name, local].unstreamed.intersection(TokenRanges(owned))
                 if !ranges.isEmpty { found.append((name, local, ranges)) }
             }
         }

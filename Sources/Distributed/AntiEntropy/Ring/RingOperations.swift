@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 package import Environment
 import Primitives
 import Synchronization
@@ -180,7 +180,7 @@ package actor RingOperations {
                 throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a change")
             }
             if let words = log.current.flatMap(confidence.wait(in:)) {
-                return RingMessages.encode(RangeReception(state: .waiting, held: RangeSet(), words: words))
+                return RingMessages.encode(RangeReception(state: .waiting, held: TokenRanges.none, words: words))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.refusesUnknown, reason: "The change \(id) is not known here")
@@ -281,7 +281,7 @@ package actor RingOperations {
     }
 
     /// Returns the ranges that this node owns, by keyspace.
-    package nonisolated func owned(in metadata: ClusterMetadata) -> [String: RangeSet] {
+    package nonisolated func owned(in metadata: ClusterMetadata) -> [String: TokenRanges] {
         metadata.ranges(ownedBy: parts.local)
     }
 

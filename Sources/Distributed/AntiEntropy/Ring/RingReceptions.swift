@@ -1,4 +1,5 @@
 package import Cluster
+package import DataModel
 package import Environment
 package import Primitives
 
@@ -10,14 +11,14 @@ package actor RingReceptions {
     private struct Reception {
         /// The fetched ranges, by replication strategy. Keyspace names would not work as keys, because a keyspace may
         /// be dropped and recreated with another replication in the meantime.
-        var held: [ReplicationStrategy: RangeSet] = [:]
+        var held: [ReplicationStrategy: TokenRanges] = [:]
         var work: (any BackgroundWork)?
         var words = ""
         var retryAtNanoseconds: UInt64 = 0
         /// When the wait for missing sources started.
         var waitingSinceNanoseconds: UInt64?
         /// The ranges whose stale data from an earlier ownership has been deleted, by keyspace.
-        var discarded: [String: RangeSet] = [:]
+        var discarded: [String: TokenRanges] = [:]
         /// The members that were down, in this node's view, at some time while it chose sources.
         var bypassed: Set<NodeID> = []
         /// Those of them that have been reported to the driver.
@@ -28,7 +29,7 @@ package actor RingReceptions {
     private let local: NodeID
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
-    private let discard: @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void
+    private let discard: @Sendable ([String: TokenRanges], _ change: UUID) async throws -> Void
     private let recordCleared: @Sendable (_ change: UUID) async throws -> Void
     private var receptions: [UUID: Reception] = [:]
 
@@ -42,7 +43,7 @@ package actor RingReceptions {
     ///   - recordCleared: removes this node from `RingChange.uncleared` in the metadata.
     package init(
         host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
-        discard: @escaping @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void = { _, _ in },
+        discard: @escaping @Sendable ([String: TokenRanges], _ change: UUID) async throws -> Void = { _, _ in },
         recordCleared: @escaping @Sendable (_ change: UUID) async throws -> Void = { _ in }
     ) {
         self.recordCleared = recordCleared
@@ -74,15 +75,15 @@ package actor RingReceptions {
         var plan: RangeSources = sources()
         if plan.free.contains(where: { !$0.isEmpty }) {
             for (group, free) in zip(groups, plan.free) {
-                reception.held[group.strategy] = (reception.held[group.strategy] ?? RangeSet()).union(free)
+                reception.held[group.strategy] = (reception.held[group.strategy] ?? TokenRanges.none).union(free)
             }
             plan = sources()
         }
-        var missing = RangeSet()
-        var needed = RangeSet()
+        var missing = TokenRanges.none
+        var needed = TokenRanges.none
         for (group, ranges) in zip(groups, plan.needed) {
             needed = needed.union(ranges)
-            missing = missing.union(ranges.subtracting(reception.held[group.strategy] ?? RangeSet()))
+            missing = missing.union(ranges.subtracting(reception.held[group.strategy] ?? TokenRanges.none))
         }
         #if PLANTS
         // Injected bug: report the ranges as fetched without fetching them.
@@ -101,8 +102,8 @@ package actor RingReceptions {
                 discarding: isUncleared ? staleRanges(plan.parts, changePlan, reception) : [:])
         }
         receptions[id] = reception
-        let unhealed: [String: RangeSet] = unhealedRanges(changePlan, needed: plan.needed, metadata.retained)
-        let held: RangeSet = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
+        let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed, metadata.retained)
+        let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
         if missing.isEmpty {
             if unhealed.isEmpty { return RangeReception(state: .done, held: held, words: "") }
             return RangeReception(state: .waiting, held: held, words: advice(healing: unhealed.keys.sorted()))
@@ -121,7 +122,7 @@ package actor RingReceptions {
         let id: UUID = plan.change.id
         var reception: Reception = receptions[id] ?? Reception()
         if reception.work == nil, host.time.monotonicNanoseconds >= reception.retryAtNanoseconds {
-            let stale: [String: RangeSet] = staleRanges(nil, plan, reception)
+            let stale: [String: TokenRanges] = staleRanges(nil, plan, reception)
             reception.words = ""
             reception.work = host.background.run("discard stale rows", on: host.loops[0]) { [self] in
                 await runClearing(stale, for: id)
@@ -129,10 +130,10 @@ package actor RingReceptions {
         }
         receptions[id] = reception
         return RangeReception(
-            state: reception.work == nil ? .waiting : .running, held: RangeSet(), words: reception.words)
+            state: reception.work == nil ? .waiting : .running, held: TokenRanges.none, words: reception.words)
     }
 
-    private func runClearing(_ stale: [String: RangeSet], for id: UUID) async {
+    private func runClearing(_ stale: [String: TokenRanges], for id: UUID) async {
         do {
             try await discard(stale, for: id)
             try await recordCleared(id)
@@ -156,21 +157,21 @@ package actor RingReceptions {
     /// replicas may be the only ones that it can heal from. They remain replicas until the handover. In ranges that it
     /// gave away unstreamed and now regains, it would later heal from a replica that never had the rows. In ranges
     /// where it becomes the sole replica, it would have no peer to heal from.
-    private func unhealedRanges(_ plan: ChangePlan, needed: [RangeSet], _ retained: RetainedRanges) -> [String:
-        RangeSet]
+    private func unhealedRanges(_ plan: ChangePlan, needed: [TokenRanges], _ retained: RetainedRanges) -> [String:
+        TokenRanges]
     {
         if plan.change.isForced { return [:] }
-        var unhealed: [String: RangeSet] = [:]
+        var unhealed: [String: TokenRanges] = [:]
         for (group, ranges) in zip(plan.groups, needed) {
-            let staying: RangeSet = RangeSet(group.moves.filter { $0.before.contains(local) }.map(\.range))
+            let staying: TokenRanges = TokenRanges(group.moves.filter { $0.before.contains(local) }.map(\.range))
                 .intersection(ranges)
-            let fetched: RangeSet = RangeSet(group.moves.filter { !$0.before.isEmpty }.map(\.range)).intersection(
+            let fetched: TokenRanges = TokenRanges(group.moves.filter { !$0.before.isEmpty }.map(\.range)).intersection(
                 ranges)
-            let sole: RangeSet = RangeSet(
+            let sole: TokenRanges = TokenRanges(
                 group.moves.filter { $0.after == [local] && !plan.lost.isSuperset(of: $0.before) }.map(\.range)
             ).intersection(ranges)
             for name in group.keyspaces where !ClusterMetadata.expendableKeyspaces.contains(name) {
-                let vouched: RangeSet = staying.union(sole).union(
+                let vouched: TokenRanges = staying.union(sole).union(
                     retained[name, local].unstreamed.intersection(fetched))
                 if !vouched.isEmpty { unhealed[name] = receiver.incompleteRanges(of: name).intersection(vouched) }
             }
@@ -187,28 +188,28 @@ package actor RingReceptions {
     ///
     /// - Parameter parts: limits them to those about to be fetched; nil for all that are neither held nor handed over.
     private func staleRanges(_ parts: [RangePull.Part]?, _ plan: ChangePlan, _ reception: Reception) -> [String:
-        RangeSet]
+        TokenRanges]
     {
-        var stale: [String: RangeSet] = [:]
+        var stale: [String: TokenRanges] = [:]
         for group in plan.groups {
-            let gained = RangeSet(group.moves.filter { $0.gainers.contains(local) }.map(\.range))
+            let gained = TokenRanges(group.moves.filter { $0.gainers.contains(local) }.map(\.range))
             let fetched: [RingRange]? = parts?.filter { $0.strategy == group.strategy }.flatMap(\.ranges.ranges)
-            let done: RangeSet = plan.change.handedOver.union(reception.held[group.strategy] ?? RangeSet())
-            let open: RangeSet = fetched.map { RangeSet($0) } ?? gained.subtracting(done)
+            let done: TokenRanges = plan.change.handedOver.union(reception.held[group.strategy] ?? TokenRanges.none)
+            let open: TokenRanges = fetched.map { TokenRanges($0) } ?? gained.subtracting(done)
             for name in group.keyspaces {
-                stale[name] = gained.intersection(open).subtracting(reception.discarded[name] ?? RangeSet())
+                stale[name] = gained.intersection(open).subtracting(reception.discarded[name] ?? TokenRanges.none)
             }
         }
         return stale.filter { !$0.value.isEmpty }
     }
 
-    private func discard(_ stale: [String: RangeSet], for id: UUID) async throws {
+    private func discard(_ stale: [String: TokenRanges], for id: UUID) async throws {
         if stale.isEmpty { return }
         try await discard(stale, id)
         receptions[id]?.discarded.merge(stale) { $0.union($1) }
     }
 
-    private func begin(_ pull: RangePull, discarding stale: [String: RangeSet]) -> any BackgroundWork {
+    private func begin(_ pull: RangePull, discarding stale: [String: TokenRanges]) -> any BackgroundWork {
         let receiver: any RangeReceiver = self.receiver
         return host.background.run("fetch ranges", on: host.loops[0]) { [self] in
             do {
@@ -225,8 +226,8 @@ package actor RingReceptions {
         }
     }
 
-    private func hold(_ id: UUID, _ part: RangePull.Part, _ ranges: RangeSet) {
-        let known: RangeSet = receptions[id]?.held[part.strategy] ?? RangeSet()
+    private func hold(_ id: UUID, _ part: RangePull.Part, _ ranges: TokenRanges) {
+        let known: TokenRanges = receptions[id]?.held[part.strategy] ?? TokenRanges.none
         receptions[id]?.held[part.strategy] = known.union(ranges.intersection(part.ranges))
     }
 

@@ -1,6 +1,6 @@
 import Cluster
+import DataModel
 import Primitives
-import Storage
 import Synchronization
 
 /// Ranges of a table that were fetched from one source and are live on this node.

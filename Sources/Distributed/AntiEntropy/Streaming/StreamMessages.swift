@@ -1,5 +1,5 @@
 package import Coordination
-import DataModel
+package import DataModel
 package import Primitives
 package import Storage
 

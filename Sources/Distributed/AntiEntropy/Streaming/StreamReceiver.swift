@@ -1,6 +1,6 @@
 package import Cluster
 package import Coordination
-import DataModel
+package import DataModel
 package import Environment
 package import Primitives
 package import Storage
@@ -20,11 +20,11 @@ package final class StreamReceiver: Sendable {
     /// Ranges of several tables that have the same sources.
     package struct Part: Sendable, Hashable {
         package var tables: [UUID]
-        package var ranges: [RingRange]
+        package var ranges: TokenRanges
         /// The ranges are fetched from all of these nodes and merged.
         package var sources: [NodeID]
 
-        package init(tables: [UUID], ranges: [RingRange], sources: [NodeID]) {
+        package init(tables: [UUID], ranges: TokenRanges, sources: [NodeID]) {
             self.tables = tables
             self.ranges = ranges
             self.sources = sources
@@ -109,11 +109,11 @@ package final class StreamReceiver: Sendable {
     /// - Throws: the `StreamFailure` of the first part that failed, after the other parts have finished, or
     ///   `CancellationError` if the task was canceled.
     package func pull(
-        _ pull: Pull, held: @escaping @Sendable (_ part: Int, _ ranges: [RingRange]) async -> Void
+        _ pull: Pull, held: @escaping @Sendable (_ part: Int, _ ranges: TokenRanges) async -> Void
     ) async throws {
-        var runs: [UUID: [RingRange]] = [:]
+        var runs: [UUID: [ClosedRange<Token>]] = [:]
         for part in pull.parts {
-            for table in part.tables { runs[table, default: []] += part.ranges }
+            for table in part.tables { runs[table, default: []] += part.ranges.runs }
         }
         try await run(pull.id, pull.title, runs.mapValues { TokenRanges($0) }) { control in
             for part in pull.parts {
@@ -215,7 +215,7 @@ package final class StreamReceiver: Sendable {
     // MARK: Parts
 
     private func fetch(
-        _ pull: Pull, _ control: PullControl, _ held: @escaping @Sendable (Int, [RingRange]) async -> Void
+        _ pull: Pull, _ control: PullControl, _ held: @escaping @Sendable (Int, TokenRanges) async -> Void
     ) async throws {
         let queue = PartQueue(count: pull.parts.count)
         let workers: [LoopWork<Void, any Error>] = (0..<min(settings.partCount, pull.parts.count)).map { worker in
@@ -242,7 +242,7 @@ package final class StreamReceiver: Sendable {
     }
 
     private func fetch(_ part: Part, of pull: Pull, _ control: PullControl, _ loop: any Loop) async throws {
-        let ranges = TokenRanges(part.ranges)
+        let ranges: TokenRanges = part.ranges
         guard !ranges.isEmpty else { return }
         var tables: [UUID] = part.tables
         if pull.includesPaxos, let paxosTable { tables.append(paxosTable) }

@@ -1,5 +1,5 @@
 package import Coordination
-package import Storage
+package import DataModel
 
 /// A source's state of a table just before it captured its SSTables. It applies to all data fetched from that source.
 struct StreamedPast: Sendable, Hashable {

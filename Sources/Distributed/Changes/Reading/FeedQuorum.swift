@@ -77,9 +77,8 @@ struct FeedQuorum {
         -> Outcome
     {
         let parts: [Part] = try parts(of: position.tokens)
-        let whole: Double = TokenRanges([position.tokens]).share
         let requests: [(node: NodeID, body: [UInt8])] = try targets(parts, silent).map { target, tokens in
-            let share: Int = whole > 0 ? Int(Double(limit) * min(1, tokens.share / whole)) : limit
+            let share: Int = Int(Double(limit) * min(1, tokens.share(of: position.tokens)))
             let request: ReadRequest = ReadRequest(
                 log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime,
                 through: through,

@@ -2,7 +2,6 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Primitives
-import Storage
 
 /// One of the two tables that a check compares.
 enum ViewSide: Sendable {

@@ -98,7 +98,7 @@ final class ShardReader: @unchecked Sendable {
     private func hasLostRanges(of table: CompiledTable, since before: Placement) -> Bool {
         guard let now = try? proxy.placements.entry(of: table).placement, now !== before else { return false }
         let local: NodeID = coordination.view.local
-        return !RangeSet(before.ranges(of: local)).subtracting(RangeSet(now.ranges(of: local))).isEmpty
+        return !TokenRanges(before.ranges(of: local)).subtracting(TokenRanges(now.ranges(of: local))).isEmpty
     }
 
     private func carryOut(

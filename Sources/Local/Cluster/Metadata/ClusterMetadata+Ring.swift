@@ -176,12 +176,12 @@ extension ClusterMetadata {
     }
 
     /// Returns the ranges whose replicas a change alters.
-    package func affected(by change: RingChange) -> RangeSet {
+    package func affected(by change: RingChange) -> TokenRanges {
         Topology(self, local: .none).affected(by: change.id, keyspaces(movedBy: change).map(\.strategy))
     }
 
     /// Returns the ranges that a change has not handed over yet.
-    package func remaining(of change: RingChange) -> RangeSet {
+    package func remaining(of change: RingChange) -> TokenRanges {
         affected(by: change).subtracting(change.handedOver)
     }
 
@@ -195,7 +195,7 @@ extension ClusterMetadata {
     }
 
     /// Hands ranges over to their new replicas, which now have the data. Returns nil if they are already handed over.
-    package func handingOver(_ id: UUID, _ ranges: RangeSet) throws(RingChangeRefused) -> ClusterMetadata? {
+    package func handingOver(_ id: UUID, _ ranges: TokenRanges) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         guard !change.isAborting else { throw .superseded }
         if change.handedOver.contains(ranges) { return nil }
@@ -216,8 +216,8 @@ extension ClusterMetadata {
     ) throws(RingChangeRefused) -> ClusterMetadata {
         guard let change = change(id) else { throw .noSuchChange }
         guard !change.isAborting, change.stepEpoch == step else { throw .superseded }
-        let remaining: RangeSet = remaining(of: change)
-        guard remaining.isEmpty else { throw .unfinished(rangeCount: remaining.count) }
+        let remaining: TokenRanges = remaining(of: change)
+        guard remaining.isEmpty else { throw .unfinished(rangeCount: remaining.runs.count) }
         var after: ClusterMetadata = self
         after.removeChange(id)
         if let gone = change.replaced { after.setState(of: gone, .left, tokens: []) }
@@ -288,7 +288,7 @@ extension ClusterMetadata {
         var after: ClusterMetadata = self
         after.noteMissedByDeadNode(of: change, in: self)
         after.retain(givenBackBy: change, in: self)
-        change.handedOver = RangeSet()
+        change.handedOver = TokenRanges.none
         change.stepEpoch = epoch &+ 1
         after.set(change)
         return after
@@ -316,7 +316,7 @@ extension ClusterMetadata {
     ///   result.
     package func assassinating(
         _ node: NodeID,
-        noteHandover: (RingChange, ClusterMetadata, RangeSet, inout ClusterMetadata) -> Void = { _, _, _, _ in }
+        noteHandover: (RingChange, ClusterMetadata, TokenRanges, inout ClusterMetadata) -> Void = { _, _, _, _ in }
     ) throws(RingChangeRefused) -> ClusterMetadata {
         guard let member = member(node) else { throw .unknownNode(node) }
         guard member.state != .left else { throw .wrongState(node, .left) }
@@ -339,9 +339,10 @@ extension ClusterMetadata {
         if let removing {
             // Ranges that a removal or decommission has handed over were streamed, and their new replicas have accepted
             // writes since.
-            let streamed: RangeSet =
-                changes.first { $0.node == node && ($0.kind == .remove || $0.kind == .leave) }?.handedOver ?? RangeSet()
-            let unstreamed: RangeSet = RangeSet.wholeRing.subtracting(streamed)
+            let streamed: TokenRanges =
+                changes.first { $0.node == node && ($0.kind == .remove || $0.kind == .leave) }?.handedOver
+                ?? TokenRanges.none
+            let unstreamed: TokenRanges = TokenRanges.wholeRing.subtracting(streamed)
             after.noteUnstreamed(unstreamed, of: removal, in: removing)
             after.retain(movedBy: removal, in: removing, bypassed: [])
             noteHandover(removal, removing, unstreamed, &after)

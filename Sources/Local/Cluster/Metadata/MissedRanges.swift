@@ -1,4 +1,4 @@
-import DataModel
+package import DataModel
 
 /// The ranges that were handed over to nodes that had not streamed them.
 ///
@@ -9,18 +9,18 @@ import DataModel
 /// Missed ranges that are new to a node are also among its unconfirmed ones (`RetainedRanges`), because any data that
 /// it has in them is from an earlier ownership.
 package struct MissedRanges: Hashable, Sendable {
-    package private(set) var entries: [RetainedRanges.Key: RangeSet] = [:]
+    package private(set) var entries: [RetainedRanges.Key: TokenRanges] = [:]
 
     package init() {}
 
-    package subscript(keyspace: String, node: NodeID) -> RangeSet {
-        get { entries[RetainedRanges.Key(keyspace: keyspace, node: node)] ?? RangeSet() }
+    package subscript(keyspace: String, node: NodeID) -> TokenRanges {
+        get { entries[RetainedRanges.Key(keyspace: keyspace, node: node)] ?? TokenRanges.none }
         set { entries[RetainedRanges.Key(keyspace: keyspace, node: node)] = newValue.isEmpty ? nil : newValue }
     }
 
     /// Returns the ranges that a node has missed, by keyspace.
-    package func of(_ node: NodeID) -> [String: RangeSet] {
-        var found: [String: RangeSet] = [:]
+    package func of(_ node: NodeID) -> [String: TokenRanges] {
+        var found: [String: TokenRanges] = [:]
         for (key, ranges) in entries where key.node == node { found[key.keyspace] = ranges }
         return found
     }
@@ -46,7 +46,7 @@ extension ClusterMetadata {
             let moves: [RangeMove] = topology.moves(of: change.id, strategy).filter {
                 $0.before.contains(dead) && $0.before.count > 1
             }
-            noteMissed(RangeSet(moves.map(\.range)).intersection(change.handedOver), by: dead, of: keyspaces)
+            noteMissed(TokenRanges(moves.map(\.range)).intersection(change.handedOver), by: dead, of: keyspaces)
         }
     }
 
@@ -54,7 +54,7 @@ extension ClusterMetadata {
     /// replicas: all new ones would be incomplete, and `rebuild` brings them what the former ones have retained.
     ///
     /// - Parameter before: the metadata in which the change is in progress.
-    package mutating func noteUnstreamed(_ ranges: RangeSet, of change: RingChange, in before: ClusterMetadata) {
+    package mutating func noteUnstreamed(_ ranges: TokenRanges, of change: RingChange, in before: ClusterMetadata) {
         let topology = Topology(before, local: .none)
         for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
             var gains: [NodeID: [RingRange]] = [:]
@@ -64,12 +64,14 @@ extension ClusterMetadata {
                 }
                 for node in move.gainers { gains[node, default: []].append(move.range) }
             }
-            for (node, gained) in gains { noteGained(RangeSet(gained).intersection(ranges), by: node, of: keyspaces) }
+            for (node, gained) in gains {
+                noteGained(TokenRanges(gained).intersection(ranges), by: node, of: keyspaces)
+            }
         }
     }
 
     /// Records that a node lacks writes in ranges of some keyspaces, of which it has been a replica all along.
-    package mutating func noteMissed(_ ranges: RangeSet, by node: NodeID, of keyspaces: [String]) {
+    package mutating func noteMissed(_ ranges: TokenRanges, by node: NodeID, of keyspaces: [String]) {
         guard formats >= .replicationChanges else { return }
         for keyspace in keyspacesWithData(among: keyspaces) {
             var entry: RetainedRanges.Entry = retained[keyspace, node]
@@ -80,7 +82,7 @@ extension ClusterMetadata {
     }
 
     /// Records that a node has become a replica of ranges of some keyspaces without streaming them.
-    package mutating func noteGained(_ ranges: RangeSet, by node: NodeID, of keyspaces: [String]) {
+    package mutating func noteGained(_ ranges: TokenRanges, by node: NodeID, of keyspaces: [String]) {
         guard formats >= .replicationChanges else { return }
         for keyspace in keyspacesWithData(among: keyspaces) {
             var entry: RetainedRanges.Entry = retained[keyspace, node]
@@ -92,7 +94,7 @@ extension ClusterMetadata {
     }
 
     /// Returns the missed ranges of a keyspace that are new to a node.
-    package func gainedRanges(of keyspace: String, by node: NodeID) -> RangeSet {
+    package func gainedRanges(of keyspace: String, by node: NodeID) -> TokenRanges {
         missed[keyspace, node].intersection(retained[keyspace, node].unconfirmed)
     }
 }

@@ -24,14 +24,14 @@ struct OwnershipEntries {
         for (key, entry) in metadata.retained.entries {
             writer.removeAll()
             writer.write(key.node.uuid.bytes)
-            writer.write(entry.unstreamed)
-            writer.write(entry.unconfirmed)
+            writer.write(ringRanges: entry.unstreamed)
+            writer.write(ringRanges: entry.unconfirmed)
             entries.append(("retained/\(key.keyspace)/\(key.node)", writer.array()))
         }
         for (key, ranges) in metadata.missed.entries {
             writer.removeAll()
             writer.write(key.node.uuid.bytes)
-            writer.write(ranges)
+            writer.write(ringRanges: ranges)
             entries.append(("missed/\(key.keyspace)/\(key.node)", writer.array()))
         }
         return entries
@@ -46,13 +46,13 @@ struct OwnershipEntries {
         case ("retained", 3):
             let node = NodeID(try reader.readUUID())
             guard path[2] == node.description else { throw MetadataEntries.mismatch }
-            let unstreamed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
-            let unconfirmed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
+            let unstreamed: TokenRanges = try reader.readRingRanges(limit: RingChangeCodec.maximumRangeCount)
+            let unconfirmed: TokenRanges = try reader.readRingRanges(limit: RingChangeCodec.maximumRangeCount)
             retained[String(path[1]), node] = RetainedRanges.Entry(unstreamed: unstreamed, unconfirmed: unconfirmed)
         case ("missed", 3):
             let node = NodeID(try reader.readUUID())
             guard path[2] == node.description else { throw MetadataEntries.mismatch }
-            missed[String(path[1]), node] = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
+            missed[String(path[1]), node] = try reader.readRingRanges(limit: RingChangeCodec.maximumRangeCount)
         case ("lost", 2):
             let node = NodeID(try reader.readUUID())
             guard path[1] == node.description else { throw MetadataEntries.mismatch }

@@ -1,4 +1,4 @@
-import DataModel
+package import DataModel
 import Primitives
 
 /// The ranges that nodes gave up without proof that the new owners have their rows.
@@ -13,28 +13,28 @@ package struct RetainedRanges: Hashable, Sendable {
 
     package struct Entry: Hashable, Sendable {
         /// Ranges of which the new owners may have no data. Only `nodetool cleanup --force` deletes them.
-        package var unstreamed = RangeSet()
+        package var unstreamed = TokenRanges.none
         /// Ranges that the new owners got from other replicas while this one was down, or before this was recorded.
         /// `nodetool cleanup` deletes them, and so does the node before it owns them again. If it gains them without
         /// streaming while it is down, it deletes them at startup (`MissedRanges`).
-        package var unconfirmed = RangeSet()
+        package var unconfirmed = TokenRanges.none
 
         package static let none = Entry()
 
         package var isEmpty: Bool { unstreamed.isEmpty && unconfirmed.isEmpty }
 
         /// The unstreamed ranges of which the node was only a pending replica, so it may lack older rows. They are in both lists.
-        package var partial: RangeSet { unstreamed.intersection(unconfirmed) }
+        package var partial: TokenRanges { unstreamed.intersection(unconfirmed) }
 
         /// The ranges that `nodetool cleanup` deletes without `--force`.
-        package var deletable: RangeSet { unconfirmed.subtracting(unstreamed) }
+        package var deletable: TokenRanges { unconfirmed.subtracting(unstreamed) }
 
-        package mutating func addUnstreamed(_ ranges: RangeSet, isPartial: Bool) {
+        package mutating func addUnstreamed(_ ranges: TokenRanges, isPartial: Bool) {
             if isPartial { unconfirmed = unconfirmed.union(ranges.subtracting(unstreamed)) }
             unstreamed = unstreamed.union(ranges)
         }
 
-        package mutating func subtract(_ ranges: RangeSet) {
+        package mutating func subtract(_ ranges: TokenRanges) {
             unstreamed = unstreamed.subtracting(ranges)
             unconfirmed = unconfirmed.subtracting(ranges)
         }
@@ -49,9 +49,9 @@ package struct RetainedRanges: Hashable, Sendable {
         set { entries[Key(keyspace: keyspace, node: node)] = newValue.isEmpty ? nil : newValue }
     }
 
-    /// The ranges of a keyspace that any node retains as unstreamed. They may overlap.
-    package func unstreamed(of keyspace: String) -> [RingRange] {
-        entries.filter { $0.key.keyspace == keyspace }.flatMap(\.value.unstreamed.ranges)
+    /// The ranges of a keyspace that any node retains as unstreamed.
+    package func unstreamed(of keyspace: String) -> TokenRanges {
+        TokenRanges(entries.filter { $0.key.keyspace == keyspace }.flatMap(\.value.unstreamed.runs))
     }
 
     mutating func forget(keyspace: String) { entries = entries.filter { $0.key.keyspace != keyspace } }
@@ -87,14 +87,14 @@ extension ClusterMetadata {
             for (node, ranges) in moved where member(node)?.state != .left {
                 var entry: RetainedRanges.Entry = retained[keyspace, node]
                 // A node that has not yet learned that it gained a range has only stale rows in it.
-                let gained: RangeSet = gainedRanges(of: keyspace, by: node)
+                let gained: TokenRanges = gainedRanges(of: keyspace, by: node)
                 // Streams from the other replicas do not carry rows that only the bypassed node has.
-                let skipped: RangeSet = RangeSet(unconfirmed[node] ?? [])
-                let undelivered: RangeSet = entry.unstreamed.intersection(skipped)
-                let kept: RangeSet = RangeSet(unstreamed[node] ?? [])
+                let skipped: TokenRanges = TokenRanges(unconfirmed[node] ?? [])
+                let undelivered: TokenRanges = entry.unstreamed.intersection(skipped)
+                let kept: TokenRanges = TokenRanges(unstreamed[node] ?? [])
                 // The node could never heal these, and no rebuild fetches from an incomplete range.
-                let keptAgain: RangeSet = entry.unstreamed.intersection(skipped.union(kept))
-                entry.subtract(RangeSet(ranges).subtracting(undelivered))
+                let keptAgain: TokenRanges = entry.unstreamed.intersection(skipped.union(kept))
+                entry.subtract(TokenRanges(ranges).subtracting(undelivered))
                 missed[keyspace, node] = missed[keyspace, node].subtracting(keptAgain.subtracting(gained))
                 entry.unconfirmed = entry.unconfirmed.union(gained)
                 entry.unstreamed = entry.unstreamed.union(kept.subtracting(gained))
@@ -106,7 +106,7 @@ extension ClusterMetadata {
 
     /// Makes a former owner keep ranges until an operator runs cleanup. The writes that it missed there no longer
     /// matter, and a range that stayed listed as missed would count as gained and be discarded.
-    package mutating func retainUnconfirmed(_ ranges: RangeSet, of keyspace: String, by node: NodeID) {
+    package mutating func retainUnconfirmed(_ ranges: TokenRanges, of keyspace: String, by node: NodeID) {
         var entry: RetainedRanges.Entry = retained[keyspace, node]
         missed[keyspace, node] = missed[keyspace, node].subtracting(ranges.subtracting(entry.unconfirmed))
         entry.unconfirmed = entry.unconfirmed.union(ranges)
@@ -129,10 +129,10 @@ extension ClusterMetadata {
                 for node in move.gainers { given[node, default: []].append(move.range) }
             }
             for (node, ranges) in given {
-                let handedOver: RangeSet = RangeSet(ranges).intersection(change.handedOver)
+                let handedOver: TokenRanges = TokenRanges(ranges).intersection(change.handedOver)
                 for keyspace in keyspacesWithData(among: keyspaces) {
                     // A node that has not yet learned that it gained a range has only stale rows in it.
-                    let kept: RangeSet = handedOver.subtracting(gainedRanges(of: keyspace, by: node))
+                    let kept: TokenRanges = handedOver.subtracting(gainedRanges(of: keyspace, by: node))
                     retained[keyspace, node].unstreamed = retained[keyspace, node].unstreamed.union(kept)
                 }
             }

@@ -42,7 +42,7 @@ package struct RingChange: Hashable, Sendable {
     /// The node that drives the change to completion.
     package var driver: NodeID
     /// The ranges that the new replicas already own.
-    package var handedOver = RangeSet()
+    package var handedOver = TokenRanges.none
     /// The epochs of the start and of the latest step.
     package var beganEpoch: UInt64
     package var stepEpoch: UInt64
@@ -118,7 +118,7 @@ enum RingChangeCodec {
         writer.write(change.stepEpoch)
         writer.writeLength(change.tokens.count)
         for token in change.tokens { writer.write(token.value) }
-        writer.write(change.handedOver)
+        writer.write(ringRanges: change.handedOver)
         if let target = change.target {
             writer.writeText(target.keyspace)
             writer.write(options: target.options)
@@ -161,7 +161,7 @@ enum RingChangeCodec {
         change.isAborting = flags & 1 != 0
         change.isForced = flags & 2 != 0
         change.isWithoutData = flags & 4 != 0
-        change.handedOver = try reader.readRangeSet(limit: maximumRangeCount)
+        change.handedOver = try reader.readRingRanges(limit: maximumRangeCount)
         if kind == .replication {
             let keyspace: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
             change.target = KeyspaceReplication(keyspace: keyspace, options: try reader.readOptions())
@@ -187,8 +187,8 @@ enum RingChangeCodec {
 }
 
 extension ByteWriter {
-    /// Writes a range set: a count, then the start and end token of each range.
-    package mutating func write(_ set: RangeSet) {
+    /// Writes a set as ring ranges: a count, then the exclusive start and the inclusive end of each range.
+    package mutating func write(ringRanges set: TokenRanges) {
         let ranges: [RingRange] = set.ranges
         writeLength(ranges.count)
         for range in ranges {
@@ -199,8 +199,8 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Reads a range set of at most `limit` ranges.
-    package mutating func readRangeSet(limit: Int) throws(DecodingError) -> RangeSet {
+    /// Reads a set of at most `limit` ring ranges.
+    package mutating func readRingRanges(limit: Int) throws(DecodingError) -> TokenRanges {
         let count: Int = try readCount(ofAtLeast: 16, limit: limit)
         var ranges: [RingRange] = []
         ranges.reserveCapacity(count)
@@ -208,7 +208,7 @@ extension ByteReader {
             let start = Token(try readInt64())
             ranges.append(RingRange(after: start, through: Token(try readInt64())))
         }
-        let set = RangeSet(ranges)
+        let set = TokenRanges(ranges)
         guard set.ranges == ranges else { throw .invalid(offset: offset, what: "ranges out of order") }
         return set
     }

@@ -12,7 +12,7 @@ struct RingEffect: Sendable {
     let replaced: Int?
     /// The index of the permanently dead node.
     let dead: Int?
-    let handedOver: RangeSet
+    let handedOver: TokenRanges
 
     /// Returns the effects of the changes in progress, and of members that join or leave without a change.
     ///
@@ -31,7 +31,7 @@ struct RingEffect: Sendable {
             effects.append(
                 RingEffect(
                     change: nil, node: index, tokens: state == .joining ? members[index].tokens : [], replaced: nil,
-                    dead: nil, handedOver: RangeSet()))
+                    dead: nil, handedOver: TokenRanges.none))
         }
         return effects
     }

@@ -31,6 +31,21 @@ public struct RingRange: Hashable, Sendable, CustomStringConvertible {
         return start == .maximum ? [first] : [first, RingRange(after: start, through: .minimum)]
     }
 
+    /// The tokens of a range that does not wrap, or nil if it is empty.
+    package var tokens: ClosedRange<Token>? {
+        let last: Token = end == .minimum ? .maximum : end
+        guard start < last else { return nil }
+        return Token(ordinal: start.ordinal + 1)...last
+    }
+
+    /// The range with the same tokens, apart from `Token.minimum`, which must not be the only one.
+    package init(_ tokens: ClosedRange<Token>) {
+        let start: UInt64 = tokens.lowerBound.ordinal
+        self.init(
+            after: Token(ordinal: start == 0 ? 0 : start - 1),
+            through: tokens.upperBound == .maximum ? .minimum : tokens.upperBound)
+    }
+
     /// The fraction of the ring that the range covers, from 0 to 1.
     public var share: Double {
         start == end ? 1 : Double(end.ordinal &- start.ordinal) * 0x1p-64

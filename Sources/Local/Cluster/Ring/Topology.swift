@@ -1,4 +1,4 @@
-import DataModel
+package import DataModel
 package import Primitives
 import Synchronization
 
@@ -194,7 +194,7 @@ package final class Topology: Sendable {
     }
 
     /// Returns the end tokens of the ranges within which all tokens have the same placement.
-    private static func ends(_ rings: [TokenRing], _ sets: [RangeSet]) -> [Token] {
+    private static func ends(_ rings: [TokenRing], _ sets: [TokenRanges]) -> [Token] {
         var ends: Set<Token> = Set(rings.flatMap(\.tokens))
         for set in sets {
             for range in set.ranges {
@@ -280,9 +280,9 @@ package final class Topology: Sendable {
     }
 
     /// Returns the ranges whose replicas a change alters under any of `strategies`.
-    package func affected(by change: UUID, _ strategies: [ReplicationStrategy]) -> RangeSet {
-        strategies.reduce(RangeSet()) { set, strategy in
-            set.union(RangeSet(moves(of: change, strategy).map(\.range)))
+    package func affected(by change: UUID, _ strategies: [ReplicationStrategy]) -> TokenRanges {
+        strategies.reduce(TokenRanges.none) { set, strategy in
+            set.union(TokenRanges(moves(of: change, strategy).map(\.range)))
         }
     }
 

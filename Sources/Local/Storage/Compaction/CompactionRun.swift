@@ -1,4 +1,4 @@
-internal import DataModel
+package import DataModel
 internal import Environment
 internal import Primitives
 internal import Synchronization

@@ -1,4 +1,4 @@
-import DataModel
+package import DataModel
 import Primitives
 
 /// A request to a full-text index.

@@ -1,3 +1,4 @@
+import DataModel
 import Environment
 import NodeCore
 import NodeMetrics

@@ -93,7 +93,7 @@ struct ImportRoutes: Sendable {
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
     private static func warning(for table: TableDefinition, _ parts: any ImportParts) -> String? {
         guard let metadata = parts.metadata.current, let owned = parts.ring.owned(in: metadata)[table.keyspace],
-            !owned.contains(RangeSet.wholeRing)
+            !owned.contains(TokenRanges.wholeRing)
         else { return nil }
         return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
             + "changed since the snapshot, import the snapshots of all nodes here, or run 'nodetool import DIRECTORY'."

@@ -323,7 +323,7 @@ struct MembershipRoutes: Sendable {
             "keyspace": .optional(change.target?.keyspace), "is_queued": .boolean(report.isQueued),
             "replaced": change.replaced.map { .string($0.description) } ?? .null, "driver": address(change.driver),
             "is_aborting": .boolean(change.isAborting), "tokens": .array(change.tokens.map { .big($0.value) }),
-            "handed_over_ranges": .integer(change.handedOver.count),
+            "handed_over_ranges": .integer(change.handedOver.runs.count),
             "share": .decimal(progress?.share ?? MembershipRoutes.share(of: change, metadata)),
             "waits_for": .optional(
                 progress == nil && report.explanation.isEmpty ? nil : withAddresses(report.explanation, metadata)),

@@ -3,7 +3,6 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 extension ArchivePlan {
     private typealias Loss = (hole: ArchiveCoverage.Hole, problem: String)

@@ -3,7 +3,6 @@ import Archiving
 import Cluster
 import DataModel
 import Primitives
-import Storage
 
 /// One TRUNCATE, which each shard of each node executed at a different time. A pure value.
 struct ArchivedTruncation {

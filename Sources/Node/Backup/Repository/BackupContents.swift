@@ -1,7 +1,6 @@
 import Administration
 import DataModel
 import Primitives
-import Storage
 
 /// A backup's catalog and file lists, as far as they are intact.
 struct BackupContents: Sendable {

@@ -2,7 +2,6 @@ import Administration
 import AntiEntropy
 import Cluster
 import DataModel
-import Storage
 
 /// The number of complete replicas of each token of a keyspace that are needed to have every QUORUM write.
 struct BackupCoverage: Report {
@@ -57,10 +56,6 @@ struct BackupCoverage: Report {
 }
 
 extension TokenRanges {
-    func intersection(_ other: TokenRanges) -> TokenRanges { TokenRanges(other.runs.flatMap { clamped(to: $0).runs }) }
-
-    func subtracting(_ other: TokenRanges) -> TokenRanges { TokenRanges(runs.flatMap { other.missing(in: $0) }) }
-
     /// The first range and the number of the others, for messages.
     var summary: String {
         guard let first = runs.first else { return "no tokens" }

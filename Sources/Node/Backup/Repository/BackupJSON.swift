@@ -1,7 +1,6 @@
 import Administration
 import DataModel
 import Primitives
-import Storage
 
 /// The JSON encodings of IDs, times and tokens.
 extension JSONValue {

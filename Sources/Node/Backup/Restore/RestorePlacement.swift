@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Primitives
-import Storage
 
 /// Determines which node must load which tokens of a restore, for one version of the metadata. A pure value.
 struct RestorePlacement {

@@ -1,7 +1,6 @@
 import Coordination
 import DataModel
 import Primitives
-import Storage
 
 /// What a restore reads: a backup and, for AS OF, the archive that continues it.
 struct RestoreSource: Sendable {

@@ -110,7 +110,7 @@ package final class RestoreStaging: @unchecked Sendable {
         let folder: String = engine.options.dataDirectory + "/missed-restores"
         if try await host.disk.kind(of: "\(folder)/\(job)") == nil {
             let unloaded: Set<UUID> = try next.unloadedTables(of: local, job: job)
-            let owned: [String: RangeSet] = next.ranges(ownedBy: local)
+            let owned: [String: TokenRanges] = next.ranges(ownedBy: local)
             for keyspace in next.schema.sortedKeyspaces {
                 for table in keyspace.sortedTables where unloaded.contains(table.id) {
                     try await engine.alterTable(table.forStaging)
@@ -118,7 +118,7 @@ package final class RestoreStaging: @unchecked Sendable {
                     try await engine.createTable(table, isLogged: keyspace.logsWrites(to: table))
                     try await engine.renewLossSalts(of: [table.id])
                     try await engine.markIncomplete(
-                        TokenRanges(owned[keyspace.name]?.ranges ?? []), tables: [table.id], isGained: false,
+                        owned[keyspace.name] ?? TokenRanges.none, tables: [table.id], isGained: false,
                         reason: RestoreStaging.missedReason)
                 }
             }

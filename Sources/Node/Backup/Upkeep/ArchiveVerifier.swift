@@ -2,7 +2,6 @@ import Archiving
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 /// Reads what AS OF would replay on top of a backup: its archives up to the next backup, or to their first gap.
 struct ArchiveVerifier {

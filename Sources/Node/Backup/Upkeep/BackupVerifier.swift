@@ -3,7 +3,6 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 /// Reads a backup back, dividing the work among the live nodes, and decides whether it can be restored.
 struct BackupVerifier {

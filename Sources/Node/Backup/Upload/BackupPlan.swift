@@ -4,7 +4,6 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 /// Determines what a backup must contain at one epoch, and whether the nodes' parts cover it.
 struct BackupPlan {
@@ -53,7 +52,7 @@ struct BackupPlan {
     func requireStreamedRanges(name: (NodeID) -> String) throws(BackupError) {
         let keyspaces: [String] = metadata.keyspacesWithData(among: catalog.schema.sortedKeyspaces.map(\.name))
         for keyspace in keyspaces {
-            let unstreamed: TokenRanges = TokenRanges(metadata.retained.unstreamed(of: keyspace))
+            let unstreamed: TokenRanges = metadata.retained.unstreamed(of: keyspace)
             if unstreamed.isEmpty { continue }
             let owners: [String] = replicas.filter { !tokens(of: $0, in: keyspace).intersection(unstreamed).isEmpty }
                 .map(name)

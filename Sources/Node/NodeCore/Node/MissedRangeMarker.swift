@@ -24,12 +24,12 @@ actor MissedRangeMarker {
     /// The marked tokens whose entry is gone, by table; nil until it is first needed.
     private var pastGains: TokenSecondsRecord?
     /// The ranges that are marked in storage and still listed in the metadata, by table.
-    private var marked: [UUID: RangeSet] = [:]
+    private var marked: [UUID: TokenRanges] = [:]
     private var isClearing = false
     /// The last metadata version that this process has applied.
     private var applied: ClusterMetadata?
     /// The gained ranges in the metadata whose stale rows this process has handled, by keyspace.
-    private var discarded: [String: RangeSet] = [:]
+    private var discarded: [String: TokenRanges] = [:]
 
     private static let pastGainsMagic: UInt32 = 0x4D4C_5047
     private static let timeout: Duration = .seconds(10)
@@ -52,11 +52,11 @@ actor MissedRangeMarker {
                 marked[$0] != ranges
             }
             if tables.isEmpty { continue }
-            let gained: RangeSet = metadata.gainedRanges(of: keyspace, by: local)
+            let gained: TokenRanges = metadata.gainedRanges(of: keyspace, by: local)
             try await discardStaleRows(in: gained, of: keyspace, schema, metadata)
             for (part, isGained) in [(gained, true), (ranges.subtracting(gained), false)] where !part.isEmpty {
                 try await engine.markIncomplete(
-                    TokenRanges(part.ranges), tables: tables + [SystemTables.paxos.id], isGained: isGained,
+                    part, tables: tables + [SystemTables.paxos.id], isGained: isGained,
                     reason: MissedRangeMarker.reason)
             }
             for table in tables { marked[table] = ranges }
@@ -68,7 +68,7 @@ actor MissedRangeMarker {
     func finish(_ metadata: ClusterMetadata) async throws {
         try await mark(metadata, in: metadata.schema)
         applied = metadata
-        let missed: [String: RangeSet] = metadata.missed.of(local)
+        let missed: [String: TokenRanges] = metadata.missed.of(local)
         marked = missed.isEmpty ? [:] : marked
         discarded = discarded.filter { missed[$0.key] != nil }
         guard !missed.isEmpty, !isClearing else { return }
@@ -79,23 +79,23 @@ actor MissedRangeMarker {
     /// Deletes rows left from an earlier ownership, since they have missed deletions. Requests for the new ownership
     /// wait until the metadata is applied.
     private func discardStaleRows(
-        in gained: RangeSet, of keyspace: String, _ schema: Schema, _ metadata: ClusterMetadata
+        in gained: TokenRanges, of keyspace: String, _ schema: Schema, _ metadata: ClusterMetadata
     ) async throws {
         let tables: Set<UUID> = Set(schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? [])
         let past: TokenSecondsRecord = try await openPastGains()
-        let filling: [RingRange] = engine.health.setAside
+        let filling: [ClosedRange<Token>] = engine.health.setAside
             .filter { $0.gainedSeconds != nil && tables.contains($0.table) }
             .flatMap { (past[$0.table] ?? TokenSeconds()).seconds(in: $0.tokens) }
-            .filter { $0.seconds == TokenSeconds.never && $0.tokens.upperBound > .minimum }.map { RingRange($0.tokens) }
-        let done: RangeSet = (discarded[keyspace] ?? RangeSet()).union(RangeSet(filling))
-        let stale: RangeSet = gained.subtracting(done).subtracting(clearedAsPending(in: keyspace, metadata))
+            .filter { $0.seconds == TokenSeconds.never }.map(\.tokens)
+        let done: TokenRanges = (discarded[keyspace] ?? TokenRanges.none).union(TokenRanges(filling))
+        let stale: TokenRanges = gained.subtracting(done).subtracting(clearedAsPending(in: keyspace, metadata))
         if !stale.isEmpty { try await ring.discardStaleRows(in: [keyspace: stale]) }
         discarded[keyspace] = done.union(gained)
     }
 
     /// Returns the ranges that this node has already cleared as a pending replica.
-    private func clearedAsPending(in keyspace: String, _ metadata: ClusterMetadata) -> RangeSet {
-        guard let applied else { return RangeSet() }
+    private func clearedAsPending(in keyspace: String, _ metadata: ClusterMetadata) -> TokenRanges {
+        guard let applied else { return TokenRanges.none }
         let topology: Topology = Topology(applied, local: local)
         var ranges: [RingRange] = []
         for change in applied.changes where !change.uncleared.contains(local) {
@@ -105,7 +105,7 @@ actor MissedRangeMarker {
                 ranges += topology.moves(of: change.id, strategy).filter { $0.gainers.contains(local) }.map(\.range)
             }
         }
-        return RangeSet(ranges)
+        return TokenRanges(ranges)
     }
 
     private func savePastGains(_ metadata: ClusterMetadata, _ schema: Schema) async throws {
@@ -115,7 +115,7 @@ actor MissedRangeMarker {
         let record: TokenSecondsRecord = try await openPastGains()
         record.keep(only: Set(marks.keys))
         for table in schema.sortedKeyspaces.flatMap(\.sortedTables) {
-            let listed: TokenRanges = TokenRanges(metadata.gainedRanges(of: table.keyspace, by: local).ranges)
+            let listed: TokenRanges = metadata.gainedRanges(of: table.keyspace, by: local)
             var past: TokenSeconds = TokenSeconds()
             for tokens in marks[table.id, default: []].flatMap({ listed.missing(in: $0.tokens) }) {
                 past.set(tokens, to: 0)
@@ -145,7 +145,7 @@ actor MissedRangeMarker {
                 _ = try await log.change(timeout: MissedRangeMarker.timeout) { [local] before in
                     var after: ClusterMetadata = before
                     for (keyspace, ranges) in missed where before.missed[keyspace, local] == ranges {
-                        after.missed[keyspace, local] = RangeSet()
+                        after.missed[keyspace, local] = TokenRanges.none
                     }
                     return after.missed == before.missed ? nil : after
                 }

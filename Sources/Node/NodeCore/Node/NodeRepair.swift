@@ -92,7 +92,7 @@ package final class NodeRepair: Sendable {
                 scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
                 let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
                 let foreign: TokenRanges = scopes[keyspace.name]?.voided(since: nil) ?? .all
-                let kept: TokenRanges = TokenRanges(current.retained.unstreamed(of: keyspace.name))
+                let kept: TokenRanges = current.retained.unstreamed(of: keyspace.name)
                 let bypassed: TokenRanges = placement.map { tokensMoving(without: current.lostNodes, in: $0) } ?? .none
                 for table in keyspace.sortedTables {
                     for tokens in bypassed.runs { missed.note(table.id, tokens: tokens) }

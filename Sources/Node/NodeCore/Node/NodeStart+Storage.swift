@@ -146,7 +146,7 @@ extension NodeStart {
                     guard let current = metadata.current else { return [] }
                     return current.members.map { member in
                         let entry: RetainedRanges.Entry = current.retained[keyspace, member.id]
-                        return (member.id, TokenRanges(entry.unstreamed.ranges), TokenRanges(entry.partial.ranges))
+                        return (member.id, entry.unstreamed, entry.partial)
                     }
                 },
                 hasMissedRanges: { [metadata = streams.metadata, local = streams.local] in

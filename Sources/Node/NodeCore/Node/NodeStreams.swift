@@ -1,7 +1,7 @@
 package import AntiEntropy
 package import Cluster
 import Coordination
-import DataModel
+package import DataModel
 import Environment
 import Primitives
 package import Storage
@@ -35,7 +35,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
     }
 
     package func pull(
-        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
+        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: TokenRanges) async -> Void
     ) async throws {
         let schema: Schema = metadata.current?.schema ?? Schema()
         let heldTables: [UUID] = pull.heldKeyspaces.flatMap { tables(of: $0, schema) }
@@ -44,25 +44,21 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
         try await waitForTables(of: schema)
         let parts: [StreamReceiver.Part] = pull.parts.map { part in
             StreamReceiver.Part(
-                tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges.ranges,
-                sources: part.sources)
+                tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges, sources: part.sources)
         }
         try await receiver.pull(
             StreamReceiver.Pull(
-                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos)
-        ) { part, ranges in
-            await held(part, RangeSet(ranges))
-        }
+                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos),
+            held: held)
     }
 
-    package func incompleteRanges(of keyspace: String) -> RangeSet {
-        guard let current = metadata.current else { return RangeSet() }
+    package func incompleteRanges(of keyspace: String) -> TokenRanges {
+        guard let current = metadata.current else { return TokenRanges.none }
         let runs: [ClosedRange<Token>] = tables(of: keyspace, current.schema).flatMap {
             engine.health.incompleteRanges(of: $0).runs
         }
         // Missed ranges may not be marked in storage yet.
-        return RangeSet(runs.filter { $0.upperBound > .minimum }.map { RingRange($0) }).union(
-            current.missed[keyspace, local])
+        return TokenRanges(runs).intersection(.wholeRing).union(current.missed[keyspace, local])
     }
 
     /// A stream would treat a table that storage does not have yet as dropped, and skip it.
@@ -81,10 +77,10 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
         let description: String
     }
 
-    package func keepOnly(_ owned: [String: RangeSet]?) async {
+    package func keepOnly(_ owned: [String: TokenRanges]?) async {
         let schema: Schema = metadata.current?.schema ?? Schema()
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
-            let ranges: TokenRanges? = owned?[keyspace.name].map { TokenRanges($0.ranges) }
+            let ranges: TokenRanges? = owned?[keyspace.name]
             if let ranges { receiver.cancelPulls(of: tables(of: keyspace.name, schema), outside: ranges) }
             do {
                 try await engine.setOwnedRanges(ranges, tables: tables(of: keyspace.name, schema))

@@ -16,10 +16,10 @@ import Testing
 
         let keyspace: String
 
-        func incompleteRanges(of keyspace: String) -> RangeSet { RangeSet() }
+        func incompleteRanges(of keyspace: String) -> TokenRanges { TokenRanges.none }
 
         func pull(
-            _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
+            _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: TokenRanges) async -> Void
         ) async throws {
             for (index, part) in pull.parts.enumerated() where part.keyspaces == [keyspace] {
                 await held(index, part.ranges)

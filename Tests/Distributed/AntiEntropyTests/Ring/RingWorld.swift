@@ -204,7 +204,7 @@ final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unc
     var hasAllArrived = true
     let leave = Leave()
     private(set) var pulls: [RangePull] = []
-    private(set) var kept: [[String: RangeSet]?] = []
+    private(set) var kept: [[String: TokenRanges]?] = []
     private let world: RingWorld
     private let entry: Member
 
@@ -332,15 +332,15 @@ final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unc
 
     func seal(_ epoch: UInt64) async { requiredEpoch = max(requiredEpoch, epoch) }
 
-    func incompleteRanges(of keyspace: String) -> RangeSet { RangeSet() }
+    func incompleteRanges(of keyspace: String) -> TokenRanges { TokenRanges.none }
 
     func pull(
-        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
+        _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: TokenRanges) async -> Void
     ) async throws {
         pulls.append(pull)
         for (index, part) in pull.parts.enumerated() {
             for range in part.ranges.ranges {
-                let set = RangeSet([range])
+                let set = TokenRanges([range])
                 for source in part.sources {
                     // The snapshot is taken, and comes later.
                     guard let other = world.node(source) else { throw RingWorldFailure.isDown }
@@ -357,7 +357,7 @@ final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unc
         }
     }
 
-    func keepOnly(_ owned: [String: RangeSet]?) async {
+    func keepOnly(_ owned: [String: TokenRanges]?) async {
         kept.append(owned)
         guard let ranges = owned?["data"] else { return }
         values = values.filter { ranges.contains($0.key) }

@@ -16,7 +16,7 @@ import Testing
         id: UUID(high: 1, low: 1), title: "Bootstrap",
         parts: [
             StreamReceiver.Part(
-                tables: [StreamWorld.table], ranges: [.wholeRing], sources: [StreamWorld.id(0)])
+                tables: [StreamWorld.table], ranges: .wholeRing, sources: [StreamWorld.id(0)])
         ], includesPaxos: false)
 
     private static func fill(_ node: ConnectedNode, seed: UInt64) async throws -> [[UInt8]: Int] {

@@ -109,7 +109,8 @@ final class StreamWorld: @unchecked Sendable {
     func pull(
         _ ranges: [RingRange], tables: [UUID] = [StreamWorld.table], sources: [Int] = [0], includesPaxos: Bool = false
     ) -> StreamReceiver.Pull {
-        let part = StreamReceiver.Part(tables: tables, ranges: ranges, sources: sources.map(StreamWorld.id))
+        let part = StreamReceiver.Part(
+            tables: tables, ranges: TokenRanges(ranges), sources: sources.map(StreamWorld.id))
         return StreamReceiver.Pull(
             id: UUID(high: 1, low: generator.next()), title: "Rebuild", parts: [part], includesPaxos: includesPaxos)
     }

@@ -11,7 +11,7 @@ import Testing
 
 /// A stream never undoes a DELETE or a TRUNCATE, and never passes off an incomplete replica as a complete one.
 @Suite struct StreamedDeletionTests {
-    private static let silent: @Sendable (Int, [RingRange]) async -> Void = { _, _ in }
+    private static let silent: @Sendable (Int, TokenRanges) async -> Void = { _, _ in }
 
     private static func token(_ key: [UInt8]) -> Token { Token(ofKey: key.span.bytes) }
 

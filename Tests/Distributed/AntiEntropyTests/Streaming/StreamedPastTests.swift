@@ -11,7 +11,7 @@ import Testing
 
 /// What a node takes over with ranges: how far they are repaired, and which truncations have passed it by.
 @Suite struct StreamedPastTests {
-    private static let silent: @Sendable (Int, [RingRange]) async -> Void = { _, _ in }
+    private static let silent: @Sendable (Int, TokenRanges) async -> Void = { _, _ in }
     private static let low = RingRange(after: .minimum, through: Token(0))
     private static let high = RingRange(after: Token(0), through: .minimum)
 

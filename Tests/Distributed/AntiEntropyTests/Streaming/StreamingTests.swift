@@ -31,7 +31,7 @@ import Testing
         } catch { return error as? StreamFailure }
     }
 
-    private static let silent: @Sendable (Int, [RingRange]) async -> Void = { _, _ in }
+    private static let silent: @Sendable (Int, TokenRanges) async -> Void = { _, _ in }
 
     /// Rows and whole files arrive whatever is lost on the way and wherever the source forgets its sessions.
     @Test(arguments: 0..<12)
@@ -77,12 +77,13 @@ import Testing
             ]
             let parts: [StreamReceiver.Part] = halves.map {
                 StreamReceiver.Part(
-                    tables: [StreamWorld.table], ranges: [$0], sources: [StreamWorld.id(0), StreamWorld.id(1)])
+                    tables: [StreamWorld.table], ranges: TokenRanges([$0]),
+                    sources: [StreamWorld.id(0), StreamWorld.id(1)])
             }
             let held = HeldRanges()
             try await test.nodes[2].receiver.pull(
                 StreamReceiver.Pull(id: UUID(high: 1, low: 1), title: "Bootstrap", parts: parts, includesPaxos: true)
-            ) { part, ranges in held.add(part, ranges) }
+            ) { part, ranges in held.add(part, ranges.ranges) }
             #expect(held.parts.sorted() == [0, 1])
             #expect(Set(held.ranges) == Set(halves))
             #expect(try await test.nodes[2].rows().count == 40)
@@ -99,13 +100,14 @@ import Testing
             test.nodes[1].isDead = true
             let parts: [StreamReceiver.Part] = [1, 0].map {
                 StreamReceiver.Part(
-                    tables: [StreamWorld.table], ranges: StreamingTests.whole, sources: [StreamWorld.id($0)])
+                    tables: [StreamWorld.table], ranges: TokenRanges(StreamingTests.whole),
+                    sources: [StreamWorld.id($0)])
             }
             let held = HeldRanges()
             let failure = await StreamingTests.failure {
                 try await test.nodes[2].receiver.pull(
                     StreamReceiver.Pull(id: UUID(high: 1, low: 1), title: "Removal", parts: parts, includesPaxos: false)
-                ) { part, ranges in held.add(part, ranges) }
+                ) { part, ranges in held.add(part, ranges.ranges) }
             }
             #expect(
                 failure == .unreachable(peer: "node 2", table: "ks.t", reason: "it cannot be reached"))
@@ -121,7 +123,7 @@ import Testing
         try test.run(shards: [1, 1, 1]) { test in
             for number in 0..<30 { try await test.nodes[number % 2].write(number) }
             let part = StreamReceiver.Part(
-                tables: [StreamWorld.table], ranges: StreamingTests.whole,
+                tables: [StreamWorld.table], ranges: TokenRanges(StreamingTests.whole),
                 sources: [StreamWorld.id(0), StreamWorld.id(1)])
             let pull = StreamReceiver.Pull(
                 id: UUID(high: 1, low: 1), title: "Bootstrap", parts: [part], includesPaxos: false)

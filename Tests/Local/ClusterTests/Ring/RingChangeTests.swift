@@ -133,7 +133,7 @@ struct ChangingRing {
         let members = [member(1, tokens: [0]), member(2, tokens: [100]), member(3, tokens: [200], state: .joining)]
         var change = RingChange(
             id: UUID(high: 0, low: 9), kind: .join, node: node(3), tokens: [Token(200)], driver: node(3))
-        change.handedOver.insert(RingRange(after: Token(100), through: Token(150)))
+        change.handedOver = change.handedOver.union(TokenRanges([RingRange(after: Token(100), through: Token(150))]))
         let topology = Topology(members: members, changes: [change], local: node(1))
         let placement = topology.placement(for: .simple(factor: 1))
         #expect(placement.replicas(of: Token(150)).natural == [node(3)])
@@ -186,8 +186,8 @@ struct ChangingRing {
         #expect(throws: RingChangeRefused.unfinished(rangeCount: 1)) {
             _ = try present.ending(id, after: present.changes[0].stepEpoch)
         }
-        let remaining: RangeSet = present.remaining(of: present.changes[0])
-        #expect(remaining == RangeSet([RingRange(after: Token(0), through: Token(50))]))
+        let remaining: TokenRanges = present.remaining(of: present.changes[0])
+        #expect(remaining == TokenRanges([RingRange(after: Token(0), through: Token(50))]))
         present = try stepped(present) { try #require(try $0.handingOver(id, remaining)) }
         #expect(try present.handingOver(id, remaining) == nil)
         #expect(throws: RingChangeRefused.superseded) { _ = try present.ending(id, after: 2) }

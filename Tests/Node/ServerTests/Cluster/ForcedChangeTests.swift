@@ -108,7 +108,7 @@ import Testing
             let (dead, successor, driver) = (try nodes.id(0), try nodes.id(1), try nodes.id(2))
             let present = try #require(nodes[2].running?.parts.metadata.current)
             let owned = try await nodes.ring(at: 0) { $0.owned(in: present) }
-            let ranges: RangeSet = try #require(owned["k"])
+            let ranges: TokenRanges = try #require(owned["k"])
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
             var begun = try present.beginning(removal, try #require(present.member(dead)))
             begun.noteGained(ranges, by: successor, of: ["k"])

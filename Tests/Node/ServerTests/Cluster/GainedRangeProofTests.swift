@@ -14,7 +14,7 @@ import Testing
 @Suite struct GainedRangeProofTests {
     private final class CountingKeeper: RangeKeeper {
         let cleanups = Mutex(0)
-        func keepOnly(_ owned: [String: RangeSet]?) async {}
+        func keepOnly(_ owned: [String: TokenRanges]?) async {}
         func cleanup(_ keyspaces: [String]?) async throws { cleanups.withLock { $0 += 1 } }
     }
 

@@ -60,10 +60,11 @@ import Testing
             let after = try before.assassinating(try nodes.id(2))
             for index in 0..<2 {
                 let new = try await nodes.ring(at: index) { ring in
-                    (ring.owned(in: after)["k"] ?? RangeSet()).subtracting(ring.owned(in: before)["k"] ?? RangeSet())
+                    (ring.owned(in: after)["k"] ?? TokenRanges.none).subtracting(
+                        ring.owned(in: before)["k"] ?? TokenRanges.none)
                 }
                 let node = try nodes.id(index)
-                #expect(after.gainedRanges(of: "k", by: node) == (replication == "1" ? RangeSet() : new))
+                #expect(after.gainedRanges(of: "k", by: node) == (replication == "1" ? TokenRanges.none : new))
             }
         }
     }

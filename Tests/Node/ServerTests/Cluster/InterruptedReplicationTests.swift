@@ -21,7 +21,7 @@ import Testing
         try await nodes.settle()
         try await nodes.letCleanupRun()
         #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
-        #expect(nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k") == [])
+        #expect(nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true)
     }
 
     @Test func theOnlyNewReplicaHealsBeforeItTakesOver() throws {
@@ -141,9 +141,9 @@ import Testing
     @Test func aRangeStaysPartialWhenItsNodeGainsAnother() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             var metadata = try #require(nodes[0].running?.parts.metadata.current)
-            let (node, kept) = (try nodes.id(0), RangeSet([RingRange(after: Token(0), through: Token(9))]))
+            let (node, kept) = (try nodes.id(0), TokenRanges([RingRange(after: Token(0), through: Token(9))]))
             metadata.retained["k", node].addUnstreamed(kept, isPartial: true)
-            metadata.noteGained(RangeSet.wholeRing.subtracting(kept), by: node, of: ["k"])
+            metadata.noteGained(TokenRanges.wholeRing.subtracting(kept), by: node, of: ["k"])
             #expect(metadata.retained["k", node].partial == kept)
         }
     }

@@ -76,10 +76,10 @@ import Testing
             let aborting = try #require(try handed.aborting(change.id))
             let forced = try #require(try aborting.driving(change.id, by: driver, isForced: true))
             let back = try forced.givingBack(change.id, after: try #require(forced.change(change.id)).stepEpoch)
-            let kept = back.retained.entries.values.reduce(RangeSet()) { $0.union($1.unstreamed) }
+            let kept = back.retained.entries.values.reduce(TokenRanges.none) { $0.union($1.unstreamed) }
             let owned = try await nodes.ring(at: 2) { $0.owned(in: present) }
             // The other replica of a leaving node has received every write.
-            #expect(kept == (kind == .leave && factor == 2 ? RangeSet() : owned["k"]))
+            #expect(kept == (kind == .leave && factor == 2 ? TokenRanges.none : owned["k"]))
         }
     }
 

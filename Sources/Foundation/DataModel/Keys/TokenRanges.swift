@@ -1,11 +1,16 @@
-package import DataModel
-
 /// A set of tokens, stored as sorted, coalesced, disjoint ranges.
+///
+/// Two values with the same tokens are equal. `Token.minimum` belongs to no key, but is a member like any other: the
+/// first shard's slice and `all` contain it, whereas `wholeRing` and sets made from ring ranges do not.
+@usableFromInline
 package struct TokenRanges: Sendable, Hashable {
     /// Ascending, with a gap of at least one token between adjacent ranges.
-    package private(set) var runs: [ClosedRange<Token>]
+    @usableFromInline package let runs: [ClosedRange<Token>]
 
+    /// Every token, including `Token.minimum`.
     package static let all = TokenRanges([Token.minimum...Token.maximum])
+    /// Every token that a key can have, which excludes `Token.minimum`.
+    package static let wholeRing = TokenRanges([Token(ordinal: 1)...Token.maximum])
     package static let none = TokenRanges([])
 
     /// - Parameter runs: in any order, and possibly overlapping.
@@ -26,17 +31,17 @@ package struct TokenRanges: Sendable, Hashable {
         self.runs = joined
     }
 
-    package var isEmpty: Bool { runs.isEmpty }
+    @inlinable package var isEmpty: Bool { runs.isEmpty }
 
     /// The fraction of the ring that the set covers, from 0 to 1.
     package var share: Double {
-        runs.reduce(0) { $0 + TokenRanges.width($1) } * 0x1p-64
+        // Only `all` has more tokens than a `UInt64` can count.
+        if self == .all { return 1 }
+        return runs.reduce(0) { $0 + Double($1.upperBound.ordinal - $1.lowerBound.ordinal + 1) } * 0x1p-64
     }
 
-    private static func width(_ run: ClosedRange<Token>) -> Double {
-        Double(run.upperBound.ordinal - run.lowerBound.ordinal) + 1
-    }
-
+    /// Hot: once per partition in compaction and streaming.
+    @inlinable
     package func contains(_ token: Token) -> Bool {
         guard let run = run(from: token) else { return false }
         return run.lowerBound <= token
@@ -48,6 +53,9 @@ package struct TokenRanges: Sendable, Hashable {
         return run.lowerBound <= tokens.lowerBound && tokens.upperBound <= run.upperBound
     }
 
+    /// Whether the set contains all of `other`.
+    package func contains(_ other: TokenRanges) -> Bool { other.runs.allSatisfy { contains($0) } }
+
     /// Whether the set contains any of `tokens`.
     package func intersects(_ tokens: ClosedRange<Token>) -> Bool {
         guard let run = run(from: tokens.lowerBound) else { return false }
@@ -55,12 +63,14 @@ package struct TokenRanges: Sendable, Hashable {
     }
 
     /// Returns the first range that ends at or after `token`.
-    private func run(from token: Token) -> ClosedRange<Token>? {
+    @inlinable
+    func run(from token: Token) -> ClosedRange<Token>? {
         let index: Int = firstIndex(endingAtOrAfter: token)
         return index < runs.count ? runs[index] : nil
     }
 
-    private func firstIndex(endingAtOrAfter token: Token) -> Int {
+    @inlinable
+    func firstIndex(endingAtOrAfter token: Token) -> Int {
         var low = 0
         var high: Int = runs.count
         while low < high {
@@ -82,6 +92,21 @@ package struct TokenRanges: Sendable, Hashable {
 
     package func union(_ other: TokenRanges) -> TokenRanges { TokenRanges(runs + other.runs) }
 
+    package func intersection(_ other: TokenRanges) -> TokenRanges {
+        var common: [ClosedRange<Token>] = []
+        var left = 0
+        var right = 0
+        while left < runs.count, right < other.runs.count {
+            if runs[left].overlaps(other.runs[right]) { common.append(runs[left].clamped(to: other.runs[right])) }
+            if runs[left].upperBound < other.runs[right].upperBound { left += 1 } else { right += 1 }
+        }
+        return TokenRanges(common)
+    }
+
+    package func subtracting(_ other: TokenRanges) -> TokenRanges {
+        TokenRanges(runs.flatMap { other.missing(in: $0) })
+    }
+
     /// Returns the parts of `tokens` that are not in the set.
     package func missing(in tokens: ClosedRange<Token>) -> [ClosedRange<Token>] {
         var result: [ClosedRange<Token>] = []
@@ -101,5 +126,9 @@ package struct TokenRanges: Sendable, Hashable {
     package func share(of tokens: ClosedRange<Token>) -> Double {
         let covered: Double = clamped(to: tokens).runs.reduce(0) { $0 + TokenRanges.width($1) }
         return covered / TokenRanges.width(tokens)
+    }
+
+    private static func width(_ run: ClosedRange<Token>) -> Double {
+        Double(run.upperBound.ordinal - run.lowerBound.ordinal) + 1
     }
 }

@@ -2,8 +2,6 @@ import DataModel
 import Primitives
 import Testing
 
-@testable import Storage
-
 @Suite struct TokenRangesTests {
     private static func run(_ first: Int64, _ last: Int64) -> ClosedRange<Token> { Token(first)...Token(last) }
 
@@ -55,6 +53,36 @@ import Testing
                 let isInside: Bool = tokens.contains(token)
                 #expect(clamped.contains(Token(token)) == (isInside && holds(token)), "seed \(seed), token \(token)")
                 #expect(missing.contains(Token(token)) == (isInside && !holds(token)), "seed \(seed), token \(token)")
+            }
+        }
+    }
+
+    @Test func theWholeRingLacksOnlyTheMinimumToken() {
+        #expect(TokenRanges.all.subtracting(.wholeRing).runs == [TokenRangesTests.run(.min, .min)])
+        #expect(TokenRanges.all.intersection(.wholeRing) == .wholeRing)
+        #expect(TokenRanges.all.contains(TokenRanges.wholeRing))
+        #expect(!TokenRanges.wholeRing.contains(TokenRanges.all))
+        #expect(TokenRanges.wholeRing.share == 1)
+        #expect(TokenRanges.none.share == 0)
+        #expect(TokenRanges([TokenRangesTests.run(0, .max)]).share == 0.5)
+    }
+
+    @Test func setOperationsAreExactAtTheEndsOfTheTokenSpace() {
+        let pieces: [ClosedRange<Token>] = [
+            TokenRangesTests.run(.min, .min), TokenRangesTests.run(.min + 1, .min + 1),
+            TokenRangesTests.run(.min + 2, .max - 2), TokenRangesTests.run(.max - 1, .max - 1),
+            TokenRangesTests.run(.max, .max),
+        ]
+        func subset(_ mask: Int) -> TokenRanges {
+            TokenRanges(pieces.indices.filter { mask & (1 << $0) != 0 }.map { pieces[$0] })
+        }
+        for left in 0..<32 {
+            for right in 0..<32 {
+                let (common, rest): (Int, Int) = (left & right, left & ~right)
+                #expect(subset(left).union(subset(right)) == subset(left | right))
+                #expect(subset(left).intersection(subset(right)) == subset(common))
+                #expect(subset(left).subtracting(subset(right)) == subset(rest))
+                #expect(subset(left).contains(subset(right)) == (common == right))
             }
         }
     }
