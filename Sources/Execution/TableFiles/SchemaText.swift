@@ -1,6 +1,7 @@
 import CQL
 package import CassandraFiles
 package import DataModel
+import Definitions
 import Primitives
 import Query
 

@@ -1,5 +1,6 @@
 import CassandraFiles
 package import DataModel
+import Definitions
 package import Environment
 import Query
 

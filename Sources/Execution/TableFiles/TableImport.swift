@@ -1,5 +1,6 @@
 package import CassandraFiles
 package import DataModel
+import Definitions
 package import Environment
 package import Primitives
 import Query

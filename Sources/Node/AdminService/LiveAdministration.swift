@@ -1,6 +1,7 @@
 import Administration
 import Cluster
 import DataModel
+import Definitions
 import Environment
 import NodeCore
 import Query

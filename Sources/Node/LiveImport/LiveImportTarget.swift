@@ -5,6 +5,7 @@ package import CassandraFiles
 import Cluster
 import Coordination
 package import DataModel
+import Definitions
 import Environment
 import NodeCore
 package import Primitives
@@ -53,7 +54,7 @@ package final class LiveImportTarget: ImportTarget {
     package var allowsCompactTables: Bool { (parts.metadata.current?.formats ?? .first) >= .compactTables }
 
     package func make(_ table: TableDefinition) async throws {
-        let changes: SchemaChanges = parts.group.executors[0].node.schemaChanges
+        let changes: any SchemaStatements = parts.group.executors[0].node.schemaChanges
         for piece in StatementSplitter.split(CreateStatementText.whole(table)).pieces {
             var statement: Statement = try CQLParser.parse(piece.text).statement
             var unsaid: Set<String> = table.id.high == 0 ? ["id"] : []
@@ -63,7 +64,10 @@ package final class LiveImportTarget: ImportTarget {
             if !unsaid.isEmpty, case .createTable(let create) = statement {
                 statement = .createTable(create.reduced(keepsCompactStorage: true) { !unsaid.contains($0.name) })
             }
-            do { _ = try await changes.apply(statement, keyspace: table.keyspace) } catch let error as CQLError {
+            do {
+                _ = try await changes.apply(
+                    statement, keyspace: table.keyspace, by: nil, guardrails: SchemaGuardrails())
+            } catch let error as CQLError {
                 throw AdminFailure.unavailable("The table could not be created: \(error.message).")
             }
         }

@@ -1,5 +1,5 @@
 import CQL
-import DataModel
+package import DataModel
 
 /// The permissions for creating and dropping functions and aggregates.
 ///
@@ -34,7 +34,7 @@ extension AccessNeed {
 
 extension AccessResource {
     /// Returns the function or aggregate that this resource names.
-    func definition(in schema: Schema) -> FunctionDefinition? {
+    package func definition(in schema: Schema) -> FunctionDefinition? {
         guard case .function(let keyspace, let name, let types) = self else { return nil }
         return schema.keyspaces[keyspace]?.functions.values
             .first { $0.signature.name == name && $0.signature.typeNames == types }

@@ -1,10 +1,10 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 
 /// A permission on a resource that a statement requires.
-struct AccessNeed: Equatable {
-    let permission: Permission
-    let resource: AccessResource
+package struct AccessNeed: Equatable {
+    package let permission: Permission
+    package let resource: AccessResource
 
     /// Returns the permissions that a schema change requires. An unqualified name in a session without a keyspace
     /// requires none, because the statement cannot change anything.
@@ -12,7 +12,7 @@ struct AccessNeed: Equatable {
     /// - Parameters:
     ///   - session: the keyspace of the session.
     ///   - schema: resolves indexes and functions.
-    static func of(_ change: Statement, _ session: String?, _ schema: Schema) -> [AccessNeed] {
+    package static func of(_ change: Statement, _ session: String?, _ schema: Schema) -> [AccessNeed] {
         func tables(_ permission: Permission, in keyspace: String?) -> [AccessNeed] {
             (keyspace ?? session).map { [AccessNeed(permission: permission, resource: .allTables(keyspace: $0))] } ?? []
         }

@@ -22,7 +22,7 @@ package struct Actor: Sendable {
     /// Returns the same role under newer rules.
     ///
     /// - Throws: if the role has been dropped, even if a new role has the same name.
-    func renewed(under newer: AccessRules) throws(CQLError) -> Actor {
+    package func renewed(under newer: AccessRules) throws(CQLError) -> Actor {
         guard let current = newer.roles[role], current.madeEpoch == rules.roles[role]?.madeEpoch else {
             throw Actor.anonymous
         }
@@ -50,7 +50,7 @@ package struct Actor: Sendable {
 
     /// Checks a permission for role management. Without an authorizer only superusers pass, because other roles could
     /// grant themselves permissions that take effect once one is enabled.
-    func requireForRoles(_ permission: Permission, on resource: AccessResource) throws(CQLError) {
+    package func requireForRoles(_ permission: Permission, on resource: AccessResource) throws(CQLError) {
         if isSuperuser || isChecked && permissions(on: resource).contains(permission.set) { return }
         throw .unauthorized(
             message: "User \(role) does not have sufficient privileges to perform the requested operation")

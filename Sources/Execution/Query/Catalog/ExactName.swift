@@ -1,8 +1,8 @@
 /// Compares names byte by byte, as CQL does. Swift's `==` also accepts canonically equivalent strings.
 extension String {
-    func isExactly(_ other: String) -> Bool { utf8.elementsEqual(other.utf8) }
+    package func isExactly(_ other: String) -> Bool { utf8.elementsEqual(other.utf8) }
 }
 
 extension [String] {
-    func firstIndex(ofExactly name: String) -> Int? { firstIndex { $0.isExactly(name) } }
+    package func firstIndex(ofExactly name: String) -> Int? { firstIndex { $0.isExactly(name) } }
 }

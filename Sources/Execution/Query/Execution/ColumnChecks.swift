@@ -1,5 +1,5 @@
 import CQL
-import DataModel
+package import DataModel
 import Primitives
 
 /// Validates values against their column's CHECK constraints before they are written.
@@ -60,5 +60,15 @@ enum ColumnChecks {
             guard isMatch != (comparison == .equal) else { return }
             throw .invalid(message: "Value does \(isMatch ? "" : "not ")match regular expression '\(pattern)'")
         }
+    }
+}
+
+extension ColumnCheck {
+    /// Returns the constraint as CQL text.
+    package func text(for column: ColumnDefinition) -> String {
+        guard subject.isCompared else { return subject.rawValue }
+        let type: CQLType = subject == .value ? column.type : subject == .regexp ? .text : .int
+        let left: String = subject == .value ? CQLIdentifier.quotedIfNeeded(column.name) : "\(subject.rawValue)()"
+        return "\(left) \(comparison) \(type.cqlLiteral(of: value.span.bytes))"
     }
 }

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 
 /// Evaluates selectors other than plain columns.
-enum SelectorEvaluation {
+package enum SelectorEvaluation {
     /// Evaluates a selector for the current row. `aggregates` holds the results of finished aggregates.
     static func value(
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
@@ -74,7 +74,7 @@ enum SelectorEvaluation {
         throw .invalid(message: "Invalid unset value for argument in call to function \(function.shortName)")
     }
 
-    static func bigint(_ value: Int64) -> [UInt8] {
+    package static func bigint(_ value: Int64) -> [UInt8] {
         (0..<8).map { UInt8(truncatingIfNeeded: value >> Int64(56 - $0 * 8)) }
     }
 

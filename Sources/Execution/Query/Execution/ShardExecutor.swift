@@ -166,7 +166,8 @@ public final class ShardExecutor: @unchecked Sendable {
         case .describe(let describe):
             var own: RequestContext = context
             own.keyspace = keyspace
-            return try node.describe(describe, catalog.schema, own, coordination.view.topology)
+            return try node.schemaChanges.describe(
+                describe, catalog.schema, own, coordination.view.topology, clusterName: node.local.clusterName)
         }
     }
 
@@ -203,7 +204,7 @@ public final class ShardExecutor: @unchecked Sendable {
     private func changeSchema(
         _ change: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
-        let changes: SchemaChanges = node.schemaChanges
+        let changes: any SchemaStatements = node.schemaChanges
         let creator: Actor? = context.login?.actor
         let guardrails: SchemaGuardrails = SchemaGuardrails(self.guardrails(for: context.login))
         defer { for violation in guardrails.lastCheck.violations { node.guardrails.record(violation) } }
@@ -221,8 +222,7 @@ public final class ShardExecutor: @unchecked Sendable {
         _ statement: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
         guard let actor = context.login?.actor, let changes = node.roleChanges else { throw Actor.anonymous }
-        let lists = RoleLists(actor: actor, schema: catalog.schema, keyspace: keyspace)
-        if let rows = try lists.answer(to: statement) { return rows }
+        if let rows = try changes.list(statement, by: actor, keyspace: keyspace, catalog.schema) { return rows }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "change of roles") {
             try await changes.apply(statement, by: actor, keyspace: keyspace)
         }

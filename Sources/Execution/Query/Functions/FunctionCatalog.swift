@@ -1,5 +1,5 @@
 import CQL
-import DataModel
+package import DataModel
 import Environment
 
 /// The user-defined functions and aggregates of a schema.
@@ -18,7 +18,7 @@ package struct FunctionCatalog: Sendable {
     package init(isEnabled: Bool = true) { self.isEnabled = isEnabled }
 
     /// Returns the catalog for the next schema.
-    func following(_ schema: Schema) -> FunctionCatalog {
+    package func following(_ schema: Schema) -> FunctionCatalog {
         var next: FunctionCatalog = self
         next.byName = [:]
         for keyspace in schema.keyspaces.values {

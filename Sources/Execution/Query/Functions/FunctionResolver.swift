@@ -1,5 +1,5 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 import Synchronization
 
 /// The user-defined functions that a statement depends on.
@@ -18,17 +18,17 @@ package struct FunctionUses: Sendable {
 }
 
 /// Resolves the calls of one statement to user-defined functions, and records them.
-final class FunctionResolver: Sendable {
+package final class FunctionResolver: Sendable {
     private let catalog: FunctionCatalog
     private let recorded: Mutex<FunctionUses> = Mutex(FunctionUses())
 
-    init(_ catalog: FunctionCatalog) { self.catalog = catalog }
+    package init(_ catalog: FunctionCatalog) { self.catalog = catalog }
 
     var aggregateMemory: AggregateMemory { catalog.aggregateMemory }
     var uses: FunctionUses { recorded.withLock { $0 } }
 
     /// - Parameter keyspace: the keyspace of the statement's table, for an unqualified name.
-    func overloads(of name: QualifiedName, in keyspace: String) -> [UserFunction] {
+    package func overloads(of name: QualifiedName, in keyspace: String) -> [UserFunction] {
         let qualified: QualifiedName = QualifiedName(keyspace: name.keyspace ?? keyspace, name: name.name)
         let found: [UserFunction] = catalog.overloads(of: qualified)
         recorded.withLock { $0.overloads[qualified] = found }
@@ -38,7 +38,7 @@ final class FunctionResolver: Sendable {
     /// Chooses among user-defined overloads and the native functions of their name. The former win an exact tie.
     ///
     /// - Parameter others: native candidates that only the caller knows.
-    func choose(
+    package func choose(
         _ name: QualifiedName, among overloads: [UserFunction], others: [ScalarFunction] = [],
         _ arguments: [FunctionArgument], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -63,5 +63,5 @@ final class FunctionResolver: Sendable {
 
 extension QualifiedName {
     /// The unquoted name, as used in errors about functions.
-    var shown: String { keyspace.map { "\($0).\(name)" } ?? name }
+    package var shown: String { keyspace.map { "\($0).\(name)" } ?? name }
 }

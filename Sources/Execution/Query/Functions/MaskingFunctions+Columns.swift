@@ -1,10 +1,10 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 
 /// Column masks, as functions of the column's value.
 extension MaskingFunctions {
     /// Returns a mask as a function of one argument, the column's value.
-    static func function(of mask: MaskDefinition, for type: CQLType) throws(CQLError) -> ScalarFunction {
+    package static func function(of mask: MaskDefinition, for type: CQLType) throws(CQLError) -> ScalarFunction {
         let types: [CQLType] = [type] + mask.argumentTypes(for: type)
         let name: String = mask.function.rawValue
         let arguments: [FunctionArgument] = types.map { FunctionArgument(text: $0.cqlName, type: $0) }

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 
 /// The masking functions: `mask_null`, `mask_default`, `mask_replace`, `mask_inner`, `mask_outer` and `mask_hash`.
-enum MaskingFunctions {
+package enum MaskingFunctions {
     /// Returns nil if the name is not a masking function.
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?

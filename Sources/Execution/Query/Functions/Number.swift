@@ -28,7 +28,7 @@ package enum Number: Sendable {
         }
     }
 
-    static func integer(_ bytes: [UInt8]) -> Int64 {
+    package static func integer(_ bytes: [UInt8]) -> Int64 {
         guard let first = bytes.first else { return 0 }
         return bytes.reduce(first & 0x80 == 0 ? Int64(0) : -1) { $0 << 8 | Int64($1) }
     }

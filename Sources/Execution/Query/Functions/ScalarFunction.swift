@@ -14,7 +14,7 @@ package struct ScalarFunction: Sendable {
     /// The function without metering.
     let body: Body
     /// The user-defined function that it calls.
-    private(set) var user: UserFunction?
+    package private(set) var user: UserFunction?
 
     package init(
         _ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, isAccessor: Bool = false,

@@ -16,7 +16,7 @@ package enum ScalarFunctions {
     }
 
     /// Like `resolve`, but returns nil if no function has the name.
-    static func find(
+    package static func find(
         _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
         guard name.keyspace == nil || name.keyspace == "system" else { return nil }

@@ -1,19 +1,19 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 import JavaInterpreter
 import Primitives
 import Synchronization
 
 /// A user-defined function or aggregate as plans see it. All shards share it, and its body is compiled on first use.
-final class UserFunction: Sendable {
+package final class UserFunction: Sendable {
     /// The `WorkMeter` units of one step of the interpreter.
     private static let unitsPerStep: Int = 10
 
-    static let disabled: CQLError = .invalid(
+    package static let disabled: CQLError = .invalid(
         message: "User-defined functions are disabled on this node; set user_defined_functions_enabled to true")
 
-    let keyspace: String
-    let definition: FunctionDefinition
+    package let keyspace: String
+    package let definition: FunctionDefinition
     /// An aggregate's state function, then its final function if it has one.
     let dependencies: [UserFunction]
     let resource: AccessResource
@@ -22,7 +22,7 @@ final class UserFunction: Sendable {
     private let isEnabled: Bool
     private let compiled: AtomicLazyReference<JavaFunction> = AtomicLazyReference()
 
-    init(
+    package init(
         _ definition: FunctionDefinition, in keyspace: KeyspaceDefinition, dependencies: [UserFunction] = [],
         isEnabled: Bool
     ) {
@@ -56,7 +56,7 @@ final class UserFunction: Sendable {
     }
 
     /// Rejects a new function whose body does not compile within the step limit.
-    func checkBody() throws(CQLError) { _ = try compile(stepLimit: JavaLimits.compilationStepCount) }
+    package func checkBody() throws(CQLError) { _ = try compile(stepLimit: JavaLimits.compilationStepCount) }
 
     /// The compiled body. The first use is charged for compiling it; if that exceeds the meter, a retry finds it compiled.
     func program(_ work: WorkMeter) throws(CQLError) -> JavaFunction {

@@ -1,10 +1,10 @@
-import CQL
+package import CQL
 
 /// Checks one request against the guardrails, and collects its violations. A failure is also thrown.
 ///
 /// A pure value. It checks in Cassandra's order, which decides the error of a request with several violations.
-struct GuardrailCheck: Sendable {
-    let settings: GuardrailSettings
+package struct GuardrailCheck: Sendable {
+    package let settings: GuardrailSettings
     private(set) var violations: [GuardrailViolation] = []
 
     /// A large batch could have more warnings than fit into a response.
@@ -26,11 +26,11 @@ struct GuardrailCheck: Sendable {
         }
     }
 
-    mutating func limit(_ guardrail: ThresholdGuardrail, _ value: Int, of subject: String) throws(CQLError) {
+    package mutating func limit(_ guardrail: ThresholdGuardrail, _ value: Int, of subject: String) throws(CQLError) {
         if let violation = settings.violation(guardrail, value, of: subject) { try report(violation) }
     }
 
-    mutating func use(_ feature: FeatureGuardrail, as name: String? = nil) throws(CQLError) {
+    package mutating func use(_ feature: FeatureGuardrail, as name: String? = nil) throws(CQLError) {
         let isDisabled: Bool = settings.disabledFeatures.contains(feature)
         if isDisabled || settings.warnedFeatures.contains(feature) {
             try report(feature.violation(name, isFailure: isDisabled))
@@ -39,7 +39,7 @@ struct GuardrailCheck: Sendable {
 
     /// - Returns: the values that must be ignored.
     @discardableResult
-    mutating func provide(_ values: [String], to guardrail: ValuesGuardrail) throws(CQLError) -> [String] {
+    package mutating func provide(_ values: [String], to guardrail: ValuesGuardrail) throws(CQLError) -> [String] {
         guard let lists = settings.lists[guardrail] else { return [] }
         var ignored: [String] = []
         for treatment in guardrail.treatments {

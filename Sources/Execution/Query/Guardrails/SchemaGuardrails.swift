@@ -1,5 +1,4 @@
-import CQL
-import DataModel
+package import CQL
 import Synchronization
 
 /// The guardrails of one schema statement. They are checked against the schema that the metadata log is about to change,
@@ -13,11 +12,10 @@ package final class SchemaGuardrails: Sendable {
 
     var lastCheck: GuardrailCheck { last.withLock { $0 } }
 
-    func applying(_ statement: Statement, to schema: Schema, context: SchemaContext) throws(CQLError)
-        -> SchemaTransition?
-    {
+    /// Runs one attempt with a fresh check, which replaces the last one even if the attempt fails.
+    package func attempt<Value>(_ body: (inout GuardrailCheck) throws(CQLError) -> Value) throws(CQLError) -> Value {
         var check: GuardrailCheck = GuardrailCheck(lastCheck.settings)
         defer { last.withLock { [check] in $0 = check } }
-        return try check.applying(statement, to: schema, context: context)
+        return try body(&check)
     }
 }

@@ -78,7 +78,7 @@ extension ShardExecutor {
             let replication: [String: String] = catalog.schema.keyspace(table.keyspace)?.replication ?? [:]
             try check.read(
                 plan, bindings(values, context), context,
-                isReplicated: ReplicationOptions.replicaCount(replication) > 1,
+                isReplicated: ReplicationFactor.total(of: replication) > 1,
                 sstableCount: store.table(table.definition.id)?.sstableCount ?? 0)
         }
         if context.isRateLimited, plan.restrictions.namesPartitions,

@@ -32,3 +32,13 @@ package enum ValuesGuardrail: String, CaseIterable, Sendable {
             isFailure: treatment == .disallowed)
     }
 }
+
+extension TableOptions {
+    /// The properties of CREATE TABLE and ALTER TABLE.
+    package static let propertyNames: Set<String> = [
+        "additional_write_policy", "allow_auto_snapshot", "bloom_filter_fp_chance", "caching", "cdc", "comment",
+        "compaction", "compression", "crc_check_chance", "default_time_to_live", "extensions", "gc_grace_seconds",
+        "id", "incremental_backups", "max_index_interval", "memtable", "memtable_flush_period_in_ms",
+        "min_index_interval", "read_repair", "speculative_retry", "tombstone_gc", "transactional_mode",
+    ]
+}

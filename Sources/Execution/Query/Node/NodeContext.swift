@@ -1,5 +1,5 @@
-package import CQL
-package import Cluster
+import CQL
+import Cluster
 package import DataModel
 package import Environment
 package import Primitives
@@ -40,9 +40,9 @@ public final class NodeContext: @unchecked Sendable {
     package let limits: QueryLimits
     package let guardrails: NodeGuardrails
     let sources: Sources
-    package let schemaChanges: SchemaChanges
+    package let schemaChanges: any SchemaStatements
     /// Commits role changes. Nil for a node without roles.
-    package let roleChanges: RoleChanges?
+    package let roleChanges: (any RoleStatements)?
     /// Called for reads that scan too many tombstones.
     package let noteTombstones: @Sendable (TombstoneReport) -> Void
     /// Sends traces to a collector, if one is configured.
@@ -51,8 +51,9 @@ public final class NodeContext: @unchecked Sendable {
     package var runBackup: LateBinding<BackupRunner> = LateBinding()
 
     package init(
-        local: LocalNodeDescription, host: Host, sources: Sources, schemaChanges: SchemaChanges,
-        roleChanges: RoleChanges?, limits: QueryLimits, noteTombstones: @escaping @Sendable (TombstoneReport) -> Void,
+        local: LocalNodeDescription, host: Host, sources: Sources, schemaChanges: any SchemaStatements,
+        roleChanges: (any RoleStatements)?, limits: QueryLimits,
+        noteTombstones: @escaping @Sendable (TombstoneReport) -> Void,
         exportTrace: (@Sendable (TraceStory) -> Void)?
     ) {
         self.local = local
@@ -67,45 +68,6 @@ public final class NodeContext: @unchecked Sendable {
     }
 
     package var hostID: UUID { local.hostID }
-
-    /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.
-    package func describe(
-        _ statement: DescribeStatement, _ schema: Schema, _ context: RequestContext, _ topology: Topology
-    ) throws(CQLError) -> QueryResult {
-        let cluster: ClusterDescription = description(of: topology, schema, context)
-        let describer = SchemaDescriber(schema: schema, sessionKeyspace: context.keyspace, cluster: cluster)
-        let result = try describer.describe(statement)
-        let first: Int = try DescribePage.firstRow(context.pagingState, schema)
-        let pageSize: Int = context.pageSize > 0 ? context.pageSize : .max
-        let rows = result.rows.dropFirst(first).prefix(pageSize)
-        let columns: [ColumnSpecification] = result.columns.map { column in
-            ColumnSpecification(
-                keyspace: DescribeResult.keyspace, table: DescribeResult.table, name: column.name, type: column.type)
-        }
-        var page = QueryRows(columns: columns, rows: rows.map { row in row.map { Optional($0) } })
-        if first + rows.count < result.rows.count {
-            page.pagingState = DescribePage.state(nextRow: first + rows.count, schema)
-        }
-        return QueryResult(.rows(page))
-    }
-
-    private func description(
-        of topology: Topology, _ schema: Schema, _ context: RequestContext
-    ) -> ClusterDescription {
-        var ownership: [String: [String]] = [:]
-        if let name = context.keyspace, let keyspace = schema.keyspace(name), !keyspace.isVirtual,
-            let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
-        {
-            for placed in placement.ranges {
-                ownership[placed.range.end.description] = placed.replicas.natural.compactMap { id in
-                    topology.member(id).map { "/\($0.internode)" }
-                }
-            }
-        }
-        return ClusterDescription(
-            clusterName: local.clusterName, partitioner: ServerVersions.partitioner, snitch: ServerVersions.snitch,
-            rangeOwnership: ownership)
-    }
 
     /// Computes the rows of a virtual table into a memtable, so that they can be read like stored rows. It contains at
     /// least the rows that `commands` request.

@@ -3,7 +3,7 @@ import CPCRE2
 /// The regular expression of a CHECK constraint: Java's syntax, matched by PCRE2 within limits on steps and memory.
 ///
 /// `Sendable` is unchecked because the compiled pattern is a C object. Matching only reads it (pcre2api, "Multithreading").
-final class CheckPattern: @unchecked Sendable {
+package final class CheckPattern: @unchecked Sendable {
     /// The base step limit, the additional steps per byte of the value, and the overall maximum. A step is a
     /// backtracking point, or a scan of `bytesPerStep` bytes.
     private static let freeStepCount: Int = 100_000
@@ -19,7 +19,7 @@ final class CheckPattern: @unchecked Sendable {
     private let weight: Int
 
     /// Nil if the text is not a regular expression, or uses a construct that PCRE2 lacks.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         guard let pattern = JavaPattern(text) else { return nil }
         var (failure, offset): (Int32, Int) = (0, 0)
         // Each capturing group makes every backtracking point larger.

@@ -2,8 +2,10 @@ import CQL
 import DataModel
 
 extension CQLType {
+    var isCollection: Bool { kind == .list || kind == .set || kind == .map }
+
     /// Whether the type is or contains `duration`.
-    var holdsDurations: Bool { kind == .duration || parts.contains(where: \.holdsDurations) }
+    package var holdsDurations: Bool { kind == .duration || parts.contains(where: \.holdsDurations) }
 
     func refuseCompositeRange() throws(CQLError) {
         guard hasCompositeOrder else { return }
@@ -12,7 +14,7 @@ extension CQLType {
     }
 
     /// The description of such columns in error messages.
-    var durationsText: String {
+    package var durationsText: String {
         switch self {
         case .list, .set, .map: "collections containing durations"
         case .tuple: "tuples containing durations"

@@ -62,7 +62,7 @@ struct FrozenTypeName {
 
 extension TypeName {
     /// The type's text in error messages.
-    var writtenText: String { (try? checkingFrozen().writtenText) ?? "" }
+    package var writtenText: String { (try? checkingFrozen().writtenText) ?? "" }
 
     /// - Throws: an invalid-request error if `frozen<>` is applied to a type that cannot be frozen.
     func checkingFrozen() throws(CQLError) -> FrozenTypeName {

@@ -1,17 +1,17 @@
-internal import CQL
-internal import DataModel
+package import CQL
+package import DataModel
 
 /// Finds the functions that schema and permission statements name, and what depends on them.
 extension KeyspaceDefinition {
     /// - Parameter role: the subject of the error for a frozen type.
-    func functionType(_ name: TypeName, role: String) throws(CQLError) -> CQLType {
+    package func functionType(_ name: TypeName, role: String) throws(CQLError) -> CQLType {
         let type: CQLType = try TypeResolver(keyspace: self).resolve(name)
         guard type.isCollection || type.kind == .userDefined, !type.isMultiCell else { return type }
         let text: String = name.writtenText
         throw .invalid(message: "\(role) '\(text)' cannot be frozen; remove frozen<> modifier from '\(text)'")
     }
 
-    func signature(_ name: String, _ types: [TypeName]) throws(CQLError) -> FunctionSignature {
+    package func signature(_ name: String, _ types: [TypeName]) throws(CQLError) -> FunctionSignature {
         FunctionSignature(
             name: name,
             argumentTypes: try types.map { type throws(CQLError) in try functionType(type, role: "Argument") })
@@ -20,7 +20,7 @@ extension KeyspaceDefinition {
     func overloads(named name: String) -> [FunctionDefinition] { sortedFunctions.filter { $0.signature.name == name } }
 
     /// Returns the target of DROP FUNCTION or DROP AGGREGATE, or nil if it does not exist.
-    func target(of drop: DropFunctionStatement, isAggregate: Bool) throws(CQLError) -> FunctionDefinition? {
+    package func target(of drop: DropFunctionStatement, isAggregate: Bool) throws(CQLError) -> FunctionDefinition? {
         let name: String = drop.function.name
         var found: [FunctionDefinition] = overloads(named: name)
         if found.isEmpty, drop.ifExists { return nil }
@@ -37,13 +37,13 @@ extension KeyspaceDefinition {
     }
 
     /// The qualified names of some functions, for an error; nil if there are none.
-    func functionNames(where isIncluded: (FunctionDefinition) -> Bool) -> String? {
+    package func functionNames(where isIncluded: (FunctionDefinition) -> Bool) -> String? {
         let names: [String] = sortedFunctions.filter(isIncluded).map { "\(name).\($0.signature.name)" }
         return names.isEmpty ? nil : names.joined(separator: ", ")
     }
 
     /// The aggregates or masks that use a function, for an error; nil if there are none.
-    func dependents(of function: FunctionDefinition) -> String? {
+    package func dependents(of function: FunctionDefinition) -> String? {
         if let names = functionNames(where: { $0.dependencies.contains(function.signature) }) {
             return "aggregates \(names)"
         }
@@ -55,7 +55,7 @@ extension KeyspaceDefinition {
 }
 
 extension FunctionDefinition {
-    func event(_ change: SchemaChange.Change, in keyspace: String) -> SchemaChange {
+    package func event(_ change: SchemaChange.Change, in keyspace: String) -> SchemaChange {
         let (name, types): (String, [String]) = (signature.name, signature.typeNames)
         return SchemaChange(
             change, keyspace: keyspace,

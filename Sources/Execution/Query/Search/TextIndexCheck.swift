@@ -1,13 +1,13 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 import Storage
 
 /// Validates full-text indexes: the column's type, the analyzers, and the length of indexed texts.
-enum TextIndexCheck {
+package enum TextIndexCheck {
     static let equalsOption: String = "equals_behaviour_when_analyzed"
-    static let options: [String] = [IndexAnalyzers.indexOption, IndexAnalyzers.queryOption, equalsOption]
+    package static let options: [String] = [IndexAnalyzers.indexOption, IndexAnalyzers.queryOption, equalsOption]
 
-    static func run(_ index: IndexDefinition, on column: ColumnDefinition) throws(CQLError) {
+    package static func run(_ index: IndexDefinition, on column: ColumnDefinition) throws(CQLError) {
         let analyzers: IndexAnalyzers?
         do throws(InvalidValue) {
             analyzers = try IndexAnalyzers.of(index)

@@ -1,7 +1,7 @@
-internal import DataModel
+package import DataModel
 
 /// The tables of keyspaces `system_schema`, `system_traces`, `system_virtual_schema` and `system_views`.
-enum SchemaKeyspaceTables {
+package enum SchemaKeyspaceTables {
     static let keyspaces: TableDefinition = make(
         "keyspaces", "keyspace definitions",
         regular: [("durable_writes", .boolean), ("replication", .frozenMap(.text, .text))])
@@ -20,7 +20,7 @@ enum SchemaKeyspaceTables {
     static let columns: TableDefinition = make(
         "columns", "column definitions", clustering: ["table_name", "column_name"], regular: columnColumns)
 
-    static let columnMasks: TableDefinition = make(
+    package static let columnMasks: TableDefinition = make(
         "column_masks", "column dynamic data masks", clustering: ["table_name", "column_name"],
         regular: [
             ("function_keyspace", .text), ("function_name", .text), ("function_argument_types", .frozenList(.text)),

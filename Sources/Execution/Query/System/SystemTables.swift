@@ -108,7 +108,7 @@ package enum SystemTables {
     }
 
     /// The replication that clients see. `system_auth` is computed on every node, but tools expect Cassandra's default.
-    static func shownReplication(of keyspace: KeyspaceDefinition) -> [String: String] {
+    package static func shownReplication(of keyspace: KeyspaceDefinition) -> [String: String] {
         guard keyspace.name == SystemKeyspaceNames.auth else { return keyspace.replication }
         return ["class": "org.apache.cassandra.locator.SimpleStrategy", "replication_factor": "1"]
     }

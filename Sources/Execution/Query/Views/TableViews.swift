@@ -1,5 +1,5 @@
 import CQL
-import DataModel
+package import DataModel
 import Primitives
 
 /// A table's role in materialized views: a view, a base table, or neither.
@@ -11,7 +11,7 @@ package struct TableViews: Equatable, Sendable {
     /// For a view, the positions of the partition key columns whose values `ViewKeyPadding` applies to.
     private(set) var paddedPositions: [Int] = []
     /// For a base table, its views in ascending order of name.
-    private(set) var dependents: [TableDefinition] = []
+    package private(set) var dependents: [TableDefinition] = []
     /// The limits of those views whose key can be too long.
     private(set) var keyLimits: [ViewKeyLimit] = []
 
@@ -21,7 +21,7 @@ package struct TableViews: Equatable, Sendable {
     var isBase: Bool { !dependents.isEmpty }
 
     /// The views and base tables of a keyspace, by name.
-    static func all(in keyspace: KeyspaceDefinition) -> [String: TableViews] {
+    package static func all(in keyspace: KeyspaceDefinition) -> [String: TableViews] {
         var all: [String: TableViews] = [:]
         for view in keyspace.tables.values.filter(\.isView).sorted(by: { $0.name < $1.name }) {
             guard let base = keyspace.base(of: view) else { continue }
@@ -46,7 +46,7 @@ package struct TableViews: Equatable, Sendable {
 
 extension KeyspaceDefinition {
     /// Nil for an ordinary table.
-    func base(of view: TableDefinition) -> TableDefinition? {
+    package func base(of view: TableDefinition) -> TableDefinition? {
         guard let id = view.view?.baseID else { return nil }
         return tables.values.first { $0.id == id }
     }

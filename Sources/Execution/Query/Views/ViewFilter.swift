@@ -1,17 +1,19 @@
-import CQL
+package import CQL
 import Coordination
-import DataModel
+package import DataModel
 
 /// Checks the WHERE clause of CREATE MATERIALIZED VIEW, and evaluates its terms.
-struct ViewFilter {
-    typealias Restriction = ViewDefinition.Restriction
+package struct ViewFilter {
+    package typealias Restriction = ViewDefinition.Restriction
 
-    let base: CompiledTable
+    package let base: CompiledTable
     private var binder: TermBinder
     /// All terms share its work meter.
     private let bindings: Bindings = Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil)
 
-    init(on table: TableDefinition, in keyspace: KeyspaceDefinition, functions: FunctionCatalog = FunctionCatalog()) {
+    package init(
+        on table: TableDefinition, in keyspace: KeyspaceDefinition, functions: FunctionCatalog = FunctionCatalog()
+    ) {
         base = CompiledTable(table, replicas: ReplicaCounts(replication: [:], localDatacenter: ""), replication: [:])
         binder = TermBinder(markers: MarkerSpecifications([], functions: functions), table: base, keyspace: keyspace)
     }
@@ -29,7 +31,7 @@ struct ViewFilter {
         return filter.binder.markers.functions.uses.called
     }
 
-    mutating func restrictions(of statement: CreateViewStatement) throws(CQLError) -> [Restriction] {
+    package mutating func restrictions(of statement: CreateViewStatement) throws(CQLError) -> [Restriction] {
         var all: [Restriction] = []
         for relation in try checkedFilters(of: statement) { all += try restrictions(of: relation) }
         return all
@@ -131,4 +133,9 @@ struct ViewFilter {
         }
         return value
     }
+}
+
+extension CreateViewStatement {
+    /// An unqualified base table is in the view's keyspace, regardless of the session's keyspace.
+    package var baseName: QualifiedName { QualifiedName(keyspace: table.keyspace ?? view.keyspace, name: table.name) }
 }

@@ -1,22 +1,24 @@
-import CQL
-import DataModel
+package import CQL
+package import DataModel
 
 /// The WHERE clause of a view as the schema shows it. As in Cassandra, `1 + 2` becomes `system."_add"(1, 2)`.
-enum ViewWhereText {
+package enum ViewWhereText {
     private static let operators: [(sign: ArithmeticOperator, function: String)] = [
         (.add, "_add"), (.subtract, "_substract"), (.multiply, "_multiply"), (.divide, "_divide"),
         (.remainder, "_modulo"),
     ]
     private static let negation: QualifiedName = QualifiedName(keyspace: "system", name: "_negate")
 
-    static func text(of clause: WhereClause) -> String {
+    package static func text(of clause: WhereClause) -> String {
         WhereClause(relations: clause.relations.map { rewriting($0, asCall) }).cqlText
     }
 
     /// The stored clause, with literals in each relation that would not yield the view's values if it were run now.
     ///
     /// Such a relation calls a user-defined function, or names a field, type or keyspace that was renamed or dropped.
-    static func current(_ view: ViewDefinition, on base: TableDefinition, in keyspace: KeyspaceDefinition) -> String {
+    package static func current(_ view: ViewDefinition, on base: TableDefinition, in keyspace: KeyspaceDefinition)
+        -> String
+    {
         guard !view.restrictions.isEmpty, let relations = try? parse(view.whereClause) else { return view.whereClause }
         var filter: ViewFilter = ViewFilter(on: base, in: keyspace)
         var rest: ArraySlice<ViewDefinition.Restriction> = view.restrictions[...]
@@ -43,7 +45,7 @@ enum ViewWhereText {
     static func withOperators(_ relation: Relation) -> Relation { rewriting(relation, asOperator) }
 
     /// - Parameter names: maps old column names to new ones.
-    static func renaming(_ names: [String: String], in text: String) throws(CQLError) -> String {
+    package static func renaming(_ names: [String: String], in text: String) throws(CQLError) -> String {
         let relations: [Relation] = try parse(text).map { relation in
             switch relation.subject {
             case .column(let name): Relation(.column(names[name] ?? name), relation.predicate)

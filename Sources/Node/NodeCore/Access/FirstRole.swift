@@ -1,6 +1,7 @@
 import CQL
 import Cluster
 import DataModel
+import Definitions
 import Environment
 import Logging
 import Query

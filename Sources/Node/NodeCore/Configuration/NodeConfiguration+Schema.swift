@@ -1,6 +1,7 @@
 import Backup
 import Cluster
 import Coordination
+import Definitions
 import Query
 
 /// The settings that schema changes and user-defined functions depend on.

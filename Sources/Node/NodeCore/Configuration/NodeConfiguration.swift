@@ -1,5 +1,6 @@
 import CQL
 package import Cluster
+package import Definitions
 package import Query
 package import Storage
 

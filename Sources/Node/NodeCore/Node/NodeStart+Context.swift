@@ -1,6 +1,7 @@
 import Cluster
 import Coordination
 import DataModel
+import Definitions
 import Environment
 import Logging
 import Primitives

@@ -5,6 +5,7 @@ import Environment
 import Primitives
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// What statements make of the roles of a cluster, and who may give them.

@@ -6,6 +6,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// Who may give which statement: for each kind of them exactly the rights that it takes.

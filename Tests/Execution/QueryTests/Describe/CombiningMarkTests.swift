@@ -1,6 +1,7 @@
 import DataModel
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// A quote and the combining mark after it are one `Character`, but the quote still counts.

@@ -8,6 +8,7 @@ import SimulatedHost
 import Storage
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// Several nodes in one simulated world, as far as statements need them: shards, storage, messages, coordinators. Who is

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 
+@testable import Definitions
 @testable import Query
 
 extension NodeContext {

@@ -8,6 +8,7 @@ import SimulatedHost
 import Storage
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// A node in a simulated world, as far as statements need one: shards, storage, schema. It answers CQL with texts.

@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// MASKED WITH in the schema: what can mask a column, and what becomes of masks.

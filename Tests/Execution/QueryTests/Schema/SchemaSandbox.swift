@@ -4,6 +4,7 @@ import DataModel
 import Primitives
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// A schema that tests change by CQL text.

@@ -3,6 +3,7 @@ import DataModel
 import Storage
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 /// The options of tables: what is kept, what is refused.

@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Testing
 
+@testable import Definitions
 @testable import Query
 
 @Suite struct ViewSchemaTests {

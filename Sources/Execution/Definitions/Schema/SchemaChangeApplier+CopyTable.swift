@@ -1,0 +1,62 @@
+internal import CQL
+internal import Cluster
+internal import Coordination
+internal import DataModel
+internal import Query
+internal import Storage
+
+/// CREATE TABLE … LIKE: creates an empty table with the same columns and options as another.
+extension SchemaChangeApplier {
+    func copyTable(_ statement: CopyTableStatement) throws(CQLError) -> Outcome {
+        let keyspaceName = try keyspaceName(of: statement.table)
+        let sourceKeyspace = try self.keyspaceName(of: statement.source)
+        let name: String = statement.table.name
+        try checkIsChangeable(keyspaceName, permission: "CREATE", resource: "<all tables in \(keyspaceName)>")
+        guard let source = schema.table(sourceKeyspace, statement.source.name) else {
+            throw .invalid(message: "Table '\(sourceKeyspace).\(statement.source.name)' doesn't exist")
+        }
+        guard var keyspace = schema.keyspaces[keyspaceName] else {
+            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
+        }
+        if keyspace.tables[name] != nil {
+            if statement.ifNotExists { return noChange(keyspaceName) }
+            throw .alreadyExists(keyspace: keyspaceName, table: name)
+        }
+        try checkTableName(name, keyspace: keyspaceName)
+        if keyspaceName != sourceKeyspace, source.columns.contains(where: { $0.mask?.userFunction != nil }) {
+            throw .invalid(message: "A table with user-defined masks cannot be copied into another keyspace")
+        }
+        let usesTypes: Bool = source.columns.contains { $0.type != $0.type.withoutUserTypes }
+        guard keyspaceName == sourceKeyspace || !usesTypes else {
+            throw .invalid(message: "A table with user-defined types cannot be copied into another keyspace")
+        }
+        let columns: [ColumnDefinition] = copiedColumns(of: source, statement, in: keyspace)
+        var options = try source.options.applying(try PropertyMap(statement.properties), isNew: false)
+        for name in TableOptions.historyExtensionNames { options.extensions[name] = nil }
+        keyspace.tables[name] = TableDefinition(
+            keyspace: keyspaceName, name: name, id: context.newTableID, columns: columns, options: options,
+            nextColumnID: source.nextColumnID)
+        return Outcome(
+            keyspace: keyspace, event: SchemaChange(.created, keyspace: keyspaceName, target: .table(name)))
+    }
+
+    /// Returns the new table's columns, with new indexes if the statement copies indexes.
+    private func copiedColumns(
+        of source: TableDefinition, _ statement: CopyTableStatement, in keyspace: KeyspaceDefinition
+    ) -> [ColumnDefinition] {
+        var taken: Set<String> = Set(keyspace.tables.values.flatMap { $0.indexes.map(\.index.name) })
+        var count: UInt64 = 0
+        return source.columns.map { column in
+            var column: ColumnDefinition = column
+            if !statement.copiesIndexes { column.indexes = [] }
+            for place in column.indexes.indices {
+                let name: String = SchemaNames.freeName("\(statement.table.name)_\(column.name)_idx", taken)
+                taken.insert(name)
+                count += 1
+                column.indexes[place].name = name
+                column.indexes[place].id = newIndexID &+ count
+            }
+            return column
+        }
+    }
+}

@@ -1,0 +1,227 @@
+package import CQL
+package import Cluster
+import Coordination
+import DataModel
+package import Environment
+import Primitives
+package import Query
+import Synchronization
+
+/// Commits schema changes through the metadata log.
+///
+///     statement ─▶ SchemaTransition of the newest metadata ─▶ metadata log ─▶ every node's LiveSchema
+///
+/// When the client receives success, every shard of this node uses the new schema, and so do all reachable peers.
+package final class SchemaChanges: SchemaStatements {
+    private let log: MetadataLog
+    private let applied: AppliedEpoch?
+    private let time: any TimeSource
+    private let timeout: Duration
+    private let areViewsEnabled: Bool
+    private let identifiers: TimeUUIDSource
+    private let defaultCompaction: DefaultCompaction?
+    private let dataCenterAlias: String
+    private let recreationStamp: @Sendable ([Member]) -> Int64?
+    private let areFunctionsEnabled: Bool
+    private let liveness: Liveness?
+
+    private static let longestPlacementWait: Duration = .seconds(4)
+    private static let placementPause: Duration = .milliseconds(20)
+
+    /// - Parameters:
+    ///   - timeout: `request_timeout`. The change is abandoned earlier, so that if there is no quorum the client is
+    ///     still waiting and learns whether anything changed.
+    ///   - defaultCompaction: the compaction strategy for new tables that specify none.
+    ///   - dataCenterAlias: an alias for the cluster's only datacenter, or empty for none.
+    ///   - applied: the epoch that this node has applied, or nil if it applies each epoch as the log delivers it.
+    ///   - areFunctionsEnabled: `user_defined_functions_enabled`.
+    ///   - recreationStamp: `TruncationCoordinator.recreationStamp`, or nil for the wall clock.
+    ///   - liveness: which nodes a drop or a new change feed waits for, or nil for none.
+    package init(
+        log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
+        defaultCompaction: DefaultCompaction? = nil,
+        dataCenterAlias: String = "", applied: AppliedEpoch? = nil, areFunctionsEnabled: Bool = true,
+        recreationStamp: (@Sendable ([Member]) -> Int64?)? = nil, liveness: Liveness? = nil
+    ) {
+        self.liveness = liveness
+        self.recreationStamp = recreationStamp ?? { @Sendable _ in host.time.wallMicroseconds }
+        self.areFunctionsEnabled = areFunctionsEnabled
+        self.dataCenterAlias = dataCenterAlias
+        self.defaultCompaction = defaultCompaction
+        self.log = log
+        self.areViewsEnabled = areViewsEnabled
+        self.applied = applied
+        self.time = host.time
+        self.timeout = timeout * 7 / 10
+        self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
+    }
+
+    package func apply(
+        _ statement: Statement, keyspace: String?, by creator: Actor?, guardrails: SchemaGuardrails
+    ) async throws -> QueryResult {
+        let made = Mutex<SchemaTransition?>(nil)
+        let tableID: UUID = identifiers.next()
+        let now: Int64 = time.wallMicroseconds
+        let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
+            var context = SchemaContext(
+                keyspace: keyspace, nowMicroseconds: now, newTableID: tableID,
+                dataCenters: SchemaChanges.datacenters(of: before))
+            context.areViewsEnabled = self.areViewsEnabled
+            context.formats = before.formats
+            context.areFunctionsEnabled = self.areFunctionsEnabled
+            context.defaultCompaction = self.defaultCompaction
+            context.dataCenterAlias = self.dataCenterAlias
+            let schema: Schema = LiveSchema.whole(before.schema)
+            if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
+            let transition: SchemaTransition? = try self.transition(
+                statement, schema, context, before.members, guardrails)
+            if let transition { try SchemaChanges.checkRing(before, transition.schema) }
+            made.withLock { $0 = transition }
+            guard let transition, transition.event != nil else { return nil }
+            var after: ClusterMetadata = before
+            after.set(ChangeConsumers.installed(in: transition.schema))
+            SchemaChanges.followAccess(transition, by: creator, &after)
+            return after
+        }
+        let decided: ClusterMetadata
+        do {
+            // A no-op must be confirmed against the newest schema, not just this node's.
+            decided = try await log.change(timeout: timeout, provesNoChange: true, provesRefusal: true, change)
+        } catch let failure as MetadataFailure {
+            if case .tooLarge = failure {
+                throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
+            }
+            if case .notKept(_, isDecided: true) = failure { throw CQLError.serverError(message: "\(failure)") }
+            throw CQLError.serverError(message: "The schema could not be changed: \(failure)")
+        } catch let error as CQLError { throw error } catch {
+            throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.words(error))")
+        }
+        if let obstacle = applied?.obstacle(to: decided.epoch) {
+            throw CQLError.serverError(
+                message: "The schema change was committed and will be applied, but this node could not apply it yet "
+                    + "and keeps trying: \(obstacle)")
+        }
+        guard let transition = made.withLock({ $0 }) else {
+            throw CQLError.serverError(message: "This statement does not change the schema")
+        }
+        guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
+        var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
+        warnings += try await confirm(transition, decided)
+        if case .keyspace = event.target, try await !isPlaced(event.keyspace) {
+            warnings.append(
+                "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
+                    + "'nodetool ringchanges' shows the progress.")
+        }
+        return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped
+    /// table or column whose name is in use again, or bypass a new change feed. So these changes wait for them, or warn.
+    private func confirm(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
+        let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
+        guard let liveness, startsFeed || transition.dropsWritableData,
+            let nodes = try await log.nodesWithout(decided, liveness)
+        else { return [] }
+        let agreed: String = "'nodetool describecluster' shows one schema version"
+        return [
+            startsFeed
+                ? "The change feed has started on all nodes except \(nodes). If they still serve clients, it can lack "
+                    + "their writes: start readers from a snapshot once \(agreed)"
+                : "The drop is in effect on all nodes except \(nodes). If they still serve clients, do not reuse the "
+                    + "name until \(agreed): writes that reach only them would be lost"
+        ]
+    }
+
+    /// A `CREATE TABLE … WITH ID` counts as a truncation, so its time is a truncation stamp.
+    private func transition(
+        _ statement: Statement, _ schema: Schema, _ context: SchemaContext, _ members: [Member],
+        _ guardrails: SchemaGuardrails
+    ) throws(CQLError) -> SchemaTransition? {
+        let draft: SchemaTransition? = try guardrails.applying(statement, to: schema, context: context)
+        guard draft?.createdTables.contains(where: { $0.incarnation > 0 }) == true else { return draft }
+        guard let stamp = recreationStamp(members) else {
+            throw .serverError(
+                message: "Cannot create a table WITH ID: this node's clock is more than a minute behind those of the "
+                    + "other nodes. Synchronize the clocks, or use another node")
+        }
+        var stamped: SchemaContext = context
+        stamped.nowMicroseconds = stamp
+        return try guardrails.applying(statement, to: schema, context: stamped)
+    }
+
+    /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, so a
+    /// name may refer to a different index or table.
+    private static func authorize(
+        _ statement: Statement, _ keyspace: String?, by actor: Actor, _ rules: AccessRules, _ schema: Schema
+    ) throws(CQLError) {
+        let newest: Actor = try actor.renewed(under: rules)
+        for need in AccessNeed.of(statement, keyspace, schema) {
+            try newest.require(need.permission, on: need.resource)
+        }
+    }
+
+    private static func optionWarnings(_ transition: SchemaTransition) -> [String] {
+        transition.createdTables.compactMap { $0.options.warningOnOptionsWithoutEffect(since: TableOptions()) }
+            + transition.alteredTables.compactMap {
+                $0.after.options.warningOnOptionsWithoutEffect(since: $0.before.options)
+            }
+    }
+
+    /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
+    private func isPlaced(_ keyspace: String) async throws -> Bool {
+        for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPause) {
+            guard let present = log.current else { break }
+            if !present.isChangingReplication(of: keyspace), applied?.obstacle(to: present.epoch) == nil { return true }
+            try await time.sleep(for: SchemaChanges.placementPause)
+        }
+        return log.current?.isChangingReplication(of: keyspace) != true
+    }
+
+    /// Grants the creator all permissions on a new object, and removes the permissions on a dropped one.
+    private static func followAccess(
+        _ transition: SchemaTransition, by creator: Actor?, _ metadata: inout ClusterMetadata
+    ) {
+        guard let event = transition.event else { return }
+        let resource: AccessResource
+        switch event.target {
+        case .keyspace: resource = .keyspace(event.keyspace)
+        case .table(let name): resource = .table(keyspace: event.keyspace, name: name)
+        case .function(let name, let types), .aggregate(let name, let types):
+            resource = .function(keyspace: event.keyspace, name: name, types: types)
+        case .type: return
+        }
+        switch event.change {
+        case .dropped:
+            metadata.access.forget(resource)
+            if case .keyspace(let name) = resource { metadata.access.forget(.functions(keyspace: name)) }
+        case .created where !transition.createdTables.contains(where: \.isView):
+            guard let creator, creator.isChecked, metadata.access.roles[creator.role] != nil else { return }
+            metadata.access.set(resource.permissions, of: creator.role, on: resource)
+            guard case .keyspace(let name) = resource else { return }
+            let functions = AccessResource.functions(keyspace: name)
+            metadata.access.set(functions.permissions, of: creator.role, on: functions)
+        default: break
+        }
+    }
+
+    /// Rejects a replication change during a ring change, if the cluster's format does not support queuing it.
+    private static func checkRing(_ before: ClusterMetadata, _ after: Schema) throws(CQLError) {
+        if before.changes.isEmpty || before.formats >= .replicationChanges { return }
+        for keyspace in before.schema.sortedKeyspaces {
+            guard let altered = after.keyspace(keyspace.name), altered.replication != keyspace.replication else {
+                continue
+            }
+            let nodes: String = before.changes.map(\.node.description).joined(separator: ", ")
+            throw .configError(
+                message: "Cannot alter RF while some endpoints are not in normal state (no range movements): [\(nodes)]"
+            )
+        }
+    }
+
+    /// Returns the number of nodes in each datacenter.
+    private static func datacenters(of metadata: ClusterMetadata) -> [String: Int] {
+        var counts: [String: Int] = [:]
+        for member in metadata.members where member.state != .left { counts[member.datacenter, default: 0] += 1 }
+        return counts
+    }
+}

@@ -1,0 +1,22 @@
+import CQL
+import Cluster
+import DataModel
+import Query
+
+extension SchemaTransition {
+    /// Rejects a `transactional_mode` that some writes or some nodes would ignore.
+    func checkTransactionalModes(_ formats: Formats) throws(CQLError) {
+        for table in createdTables + alteredTables.map(\.after) where table.options.transactionalMode != .off {
+            if table.isCounter || table.isView {
+                throw .invalid(
+                    message: "transactional_mode must be 'off' for the "
+                        + "\(table.isView ? "materialized view" : "counter table") \(table.keyspace).\(table.name)")
+            }
+            guard formats >= .transactionalModes else {
+                throw .invalid(
+                    message: "transactional_mode needs format version \(Formats.transactionalModes), to which the "
+                        + "cluster switches after all nodes are upgraded; see nodetool upgrade")
+            }
+        }
+    }
+}

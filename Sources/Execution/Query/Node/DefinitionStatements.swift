@@ -1,0 +1,27 @@
+package import CQL
+package import Cluster
+package import DataModel
+
+/// Executes the statements that change or describe the schema. The `Definitions` target implements it.
+package protocol SchemaStatements: Sendable {
+    /// - Parameter creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
+    func apply(
+        _ statement: Statement, keyspace: String?, by creator: Actor?, guardrails: SchemaGuardrails
+    ) async throws -> QueryResult
+
+    /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.
+    func describe(
+        _ statement: DescribeStatement, _ schema: Schema, _ context: RequestContext, _ topology: Topology,
+        clusterName: String
+    ) throws(CQLError) -> QueryResult
+}
+
+/// Executes the statements that change or list roles and permissions. The `Definitions` target implements it.
+package protocol RoleStatements: Sendable {
+    /// Returns the result of a LIST statement, or nil for any other statement.
+    func list(_ statement: Statement, by actor: Actor, keyspace: String?, _ schema: Schema) throws(CQLError)
+        -> QueryResult?
+
+    /// Executes a statement that changes roles or permissions.
+    func apply(_ statement: Statement, by actor: Actor, keyspace: String?) async throws -> QueryResult
+}
