@@ -1,6 +1,6 @@
 // swift-tools-version: 6.2
-// The manifest is the architecture: one table of targets, ordered from the floor up, and for each what it may import.
-// `swift build --explicit-target-dependency-import-check error` holds the code against it; docs/ARCHITECTURE.md draws it.
+// The manifest is the architecture: one table of targets, ordered from the lowest layer up, with the imports of each.
+// `swift build --explicit-target-dependency-import-check error` checks the code against it; docs/ARCHITECTURE.md draws it.
 import PackageDescription
 
 let nio: [Target.Dependency] = [
@@ -17,11 +17,11 @@ let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhist
 let metrics: Target.Dependency = .product(name: "Metrics", package: "swift-metrics")
 let tracing: Target.Dependency = .product(name: "Tracing", package: "swift-distributed-tracing")
 
-/// Names of targets, separated by commas: with MARTLET_ONLY set, the manifest holds these and what they stand on, so
+/// Names of targets, separated by commas: with MARTLET_ONLY set, the manifest holds these and their dependencies, so
 /// that one layer and its tests build alone (docs/TESTING.md).
 let wanted: [String] = Context.environment["MARTLET_ONLY"]?.split(separator: ",").map(String.init) ?? []
 
-/// What encrypts the connections of the client, for those who ask for the trait: BoringSSL takes minutes to build.
+/// TLS for the client library, only with the trait, because BoringSSL takes minutes to build.
 let clientSecurity: [Target.Dependency] =
     wanted.isEmpty || wanted.contains("TLSHost") ? [.target(name: "TLSHost", condition: .when(traits: ["TLS"]))] : []
 
@@ -65,16 +65,24 @@ let optimised: [SwiftSetting] =
 let unoptimised: [SwiftSetting] =
     Context.environment["MARTLET_OWN_RELEASE"] == nil ? [] : [.unsafeFlags(["-Onone"])]
 
+/// Set by `tools/build` until the executable first needs TLS (docs/decisions/tls-host.md).
+let omitsTLS: Bool = Context.environment["MARTLET_WITHOUT_TLS"] != nil
+
 /// The folders of Sources and Tests, which are the rows of the diagram in docs/ARCHITECTURE.md, and what each holds.
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
     "Distributed": ["Coordination", "AntiEntropy", "Views", "Changes"],
-    "Execution": ["JavaInterpreter", "Query", "TableFiles"],
-    "Node": ["Administration", "Backup", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
+    "Execution": ["JavaInterpreter", "Query", "Definitions", "TableFiles"],
+    "Node": [
+        "Administration", "Archiving", "Backup", "NodeCore", "NativeTransport", "NodeMetrics", "LiveImport",
+        "AdminService", "Server", "EndToEnd",
+    ],
     "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "SimulatedHost"],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
-    "Tools": ["Shell", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet"],
+    "Tools": [
+        "Shell", "ShellConsole", "LoadGeneration", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet",
+    ],
     "Testing": ["Simulation", "ReferenceModel", "Differential", "Oracle", "martlet-simulate"],
 ]
 
@@ -91,9 +99,9 @@ func layer(_ name: String, imports: [Target.Dependency] = [], _ optimisation: [S
         swiftSettings: settings + wholeModules + optimisation)
 }
 
-func program(_ name: String, imports: [Target.Dependency]) -> Target {
+func program(_ name: String, imports: [Target.Dependency], _ more: [SwiftSetting] = []) -> Target {
     .executableTarget(
-        name: name, dependencies: imports, path: path("Sources", name), swiftSettings: settings + wholeModules)
+        name: name, dependencies: imports, path: path("Sources", name), swiftSettings: settings + wholeModules + more)
 }
 
 func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = []) -> Target {
@@ -124,7 +132,7 @@ let cLibraries: [Target] = [
 ]
 
 let layers: [Target] = [
-    // Floor.
+    // Foundation.
     layer("Primitives", imports: ["CChecksums"]),
     layer("Environment", imports: ["Primitives"]),
     layer("YAML", imports: ["CYAML"]),
@@ -135,11 +143,11 @@ let layers: [Target] = [
         "Storage",
         imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CPrefetch", "CUTF8Proc", "CStemmer"]),
     layer("Cluster", imports: ["Environment", "DataModel", "Primitives", "CLZ4"]),
-    // What Apache Cassandra wrote, as rows of ours.
+    // Reads Apache Cassandra's SSTables.
     layer("CassandraFiles", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CZlib"]),
     // Distributed.
     layer("Coordination", imports: ["Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
-    // What keeps copies equal and moves data when the ring changes.
+    // Repair, streaming and ring changes.
     layer(
         "AntiEntropy", imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
     // Updating, building and checking materialized views.
@@ -154,35 +162,45 @@ let layers: [Target] = [
         imports: [
             "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
-    // What operators ask of a node, and how it travels.
-    layer("Administration", imports: ["Environment", "DataModel", "Primitives"]),
+    // Admin reports and their HTTP transport.
+    layer("Administration", imports: ["Environment", "DataModel", "Primitives"], unoptimised),
+    // Captures, encodes and replays archived writes.
+    layer("Archiving", imports: ["Coordination", "Cluster", "Storage", "DataModel", "Primitives"]),
     // Cluster-wide backup and restore jobs, and what they store in a destination.
     layer(
         "Backup",
         imports: [
-            "Administration", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel",
-            "Primitives", "CLZ4", logging,
-        ]),
+            "Archiving", "Administration", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment",
+            "DataModel",
+            "Primitives", logging,
+        ], unoptimised),
     // The bodies of user-defined functions.
     layer("JavaInterpreter", imports: ["DataModel", "Primitives"]),
-    // Meaning.
+    // Plans and executes statements.
     layer(
         "Query",
         imports: [
             "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CPCRE2",
             "JavaInterpreter", "Changes",
         ]),
-    // Files of tables that somebody names: shown, checked, taken into a cluster.
+    // Schema, role and DESCRIBE statements.
+    layer(
+        "Definitions",
+        imports: ["Query", "Coordination", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives"],
+        unoptimised),
+    // Inspects, verifies and imports directories of SSTables.
     layer(
         "TableFiles",
         imports: [
-            "CassandraFiles", "Query", "CQL", "Cluster", "Storage", "Environment", "DataModel", "Primitives",
+            "Definitions", "CassandraFiles", "Query", "CQL", "Cluster", "Storage", "Environment", "DataModel",
+            "Primitives",
         ]),
-    // One node: what it is, how clients and operators reach it, and the three put together.
+    // One node: its core, its CQL and admin ports, and Server, which assembles them.
     layer(
         "NodeCore",
         imports: [
-            "Query", "Administration", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster", "Environment",
+            "Definitions", "Query", "Administration", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster",
+            "Environment",
             "Backup", "Views", "Changes", "DataModel", "Primitives", logging,
         ]),
     layer(
@@ -191,24 +209,34 @@ let layers: [Target] = [
             "NodeCore", "Query", "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives",
             logging,
         ]),
+    // Formats metrics and keeps their history.
+    layer(
+        "NodeMetrics", imports: ["AntiEntropy", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives"]),
+    // Writes imported partitions to the cluster.
+    layer(
+        "LiveImport",
+        imports: [
+            "NodeCore", "TableFiles", "Definitions", "Query", "Backup", "Administration", "Views", "AntiEntropy",
+            "Coordination", "CassandraFiles", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives",
+        ]),
     layer(
         "AdminService",
         imports: [
-            "NodeCore", "TableFiles", "CassandraFiles", "Query", "Administration", "AntiEntropy", "CQL", "Coordination",
+            "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "TableFiles", "CassandraFiles", "Query",
+            "Administration", "AntiEntropy", "CQL", "Coordination",
             "Backup", "Views", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
-        ]),
+        ], unoptimised),
     layer("Server", imports: ["NativeTransport", "AdminService", "NodeCore", "Environment"]),
-    // Its client.
+    // The CQL driver.
     layer("Driver", imports: ["CQL", "Environment", "DataModel", "Primitives"]),
-    // Worlds.
+    // Hosts.
     layer("SystemHost", imports: ["Environment", "Primitives", "CSystemCalls"] + nio),
-    // TLS for the streams of SystemHost, apart from it because BoringSSL takes minutes to build: only the program and this
-    // layer's own tests stand on it.
+    // TLS for the streams of SystemHost, separate because BoringSSL takes minutes to build.
     layer(
         "TLSHost",
         imports: ["SystemHost", "Environment", "Primitives", .product(name: "NIOCore", package: "swift-nio")]
             + security),
-    // bcrypt, apart from it because only nodes ask for passwords.
+    // bcrypt, separate because only nodes check passwords.
     layer("PasswordHost", imports: ["SystemHost", "Environment", "CCrypt"]),
     // S3 through libcurl, which is loaded at its first use.
     layer("S3Host", imports: ["SystemHost", "Environment", "Primitives", "CCurl"]),
@@ -243,11 +271,18 @@ let layers: [Target] = [
             "ReferenceModel", "Simulation", "SimulatedHost", "Driver", "CQL", "Environment", "DataModel", "Primitives",
         ],
         unoptimised),
-    // Programs: what a person types, and the load they put on a node.
+    // Tools.
     layer("Shell", imports: ["Driver", "CQL", "Environment", "DataModel", "Primitives"]),
+    // The shell as a program: login, prompt, line editor and completion.
+    layer("ShellConsole", imports: ["Shell", "Driver", "CQL", "Environment", "Primitives"], unoptimised),
+    // What a benchmark runs for each request.
+    layer("LoadGeneration", imports: ["Driver", "CZlib", "CQL", "DataModel", "Environment", "Primitives", histogram]),
     layer(
         "Bench",
-        imports: ["Driver", "CQL", "YAML", "Environment", "DataModel", "Primitives", "CZlib", "CWebAssets", histogram]),
+        imports: [
+            "LoadGeneration", "Driver", "CQL", "YAML", "Environment", "DataModel", "Primitives", "CWebAssets",
+            histogram,
+        ], unoptimised),
     layer("Nodetool", imports: ["Administration", "Environment", "DataModel", "Primitives"], unoptimised),
     layer(
         "DevelopmentCluster",
@@ -256,12 +291,12 @@ let layers: [Target] = [
     program(
         "martlet",
         imports: [
-            "SystemHost", "TLSHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench", "Shell", "Nodetool",
+            "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench",
+            "Shell", "Nodetool",
             "DevelopmentCluster", "TableFiles", "S3Host", "ChangeExport", "KafkaHost", "CQL",
             "YAML", "Environment", "Primitives", arguments, logging,
-        ]
-    ),
-    // Whole clusters in a seeded world. Nothing that is shipped contains it.
+        ] + (omitsTLS ? [] : ["TLSHost"]), omitsTLS ? [.define("WITHOUT_TLS")] : []),
+    // Simulates whole clusters from a seed. It is not shipped.
     program("martlet-simulate", imports: ["Simulation", "Differential", "SystemHost", "Environment", arguments]),
 ]
 
@@ -305,17 +340,21 @@ let testTargets: [Target] = [
     tests(
         "QueryTests",
         imports: [
-            "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment", "DataModel",
+            "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment",
+            "DataModel",
             "Primitives",
         ]),
     tests("DriverTests", imports: ["Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
         "ShellTests",
-        imports: ["DriverTests", "Shell", "Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+        imports: [
+            "ShellConsole", "DriverTests", "Shell", "Driver", "CQL", "SimulatedHost", "Environment", "DataModel",
+            "Primitives",
+        ]),
     tests(
         "ChangeExportTests",
         imports: ["ChangeExport", "Driver", "Simulation", "SimulatedHost", "CQL", "Environment", "DataModel"]),
-    tests("BenchTests", imports: ["Bench", "CQL", "DataModel", "Primitives", histogram]),
+    tests("BenchTests", imports: ["LoadGeneration", "Driver", "Bench", "CQL", "DataModel", "Primitives", histogram]),
     tests(
         "AdministrationTests",
         imports: ["Administration", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
@@ -331,7 +370,8 @@ let testTargets: [Target] = [
     tests(
         "ServerTests",
         imports: [
-            "NodeCore", "AdminService", "Administration", "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
+            "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService", "Administration",
+            "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
             "NativeTransport", "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel",
             "Primitives", logging,
         ]),
@@ -360,7 +400,8 @@ let testTargets: [Target] = [
     tests(
         "SimulationTests",
         imports: [
-            "Simulation", "SimulatedHost", "Driver", "Server", "NodeCore", "Storage", "CQL", "Environment", "DataModel",
+            "Cluster", "Simulation", "SimulatedHost", "Driver", "Server", "NodeCore", "Storage", "CQL", "Environment",
+            "DataModel",
             "Primitives",
         ]),
     // What Cassandra answers to the scripts of Tests/Oracle.
@@ -373,8 +414,8 @@ let testTargets: [Target] = [
     tests("TidyTests", imports: []),
 ]
 
-/// What measures (Benchmarks/README.md). It is there only when it is asked for, so that whoever builds the programs does
-/// not build it; here and not in a package of its own because `package` access ends at the package.
+/// The benchmarks (Benchmarks/README.md), which are built only on request. They are not a separate package, because they
+/// need `package` access.
 let benchmarks: [Target] =
     Context.environment["MARTLET_BENCHMARKS"] == nil
     ? []
@@ -407,7 +448,7 @@ let benchmarks: [Target] =
             path: "Benchmarks/Peers/martlet", swiftSettings: settings),
     ]
 
-/// The targets that are wanted, and those below them.
+/// The targets in `MARTLET_ONLY`, and their dependencies.
 func chosen(from targets: [Target]) -> [Target] {
     if wanted.isEmpty { return targets }
     var names: Set<String> = Set(wanted)
