@@ -23,7 +23,7 @@ enum MeasureFiles {
                 let rows = SampleRows(kind, count: rowCount)
                 if arguments.count > 2 { try rows.dump(to: "\(arguments[2])/\(kind).rows") }
                 for compression in ["none", "lz4", "zstd"] {
-                    for form in SSTableForm.allCases { try measure(rows, compression, form) }
+                    for form in SSTableFormat.allCases { try measure(rows, compression, form) }
                 }
             }
         } catch {
@@ -32,7 +32,7 @@ enum MeasureFiles {
         }
     }
 
-    private static func measure(_ rows: SampleRows, _ compression: String, _ form: SSTableForm) throws {
+    private static func measure(_ rows: SampleRows, _ compression: String, _ form: SSTableFormat) throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a")
         machine.disk.faults.cacheMissProbability = 0
@@ -64,7 +64,7 @@ enum MeasureFiles {
     }
 
     private static func write(
-        _ rows: SampleRows, of table: TableDefinition, _ form: SSTableForm, to disk: any Disk
+        _ rows: SampleRows, of table: TableDefinition, _ form: SSTableFormat, to disk: any Disk
     ) async throws -> Int {
         let options = SSTableWriter.Options(
             table: table, form: form, generation: 1, expectedPartitionCount: rows.partitionCount, createdSeconds: 500)

@@ -67,7 +67,7 @@ final class StreamingNode: Sendable {
     /// Answers streams from now on, with files that are at least so large as they are.
     func serve(wholeByteCount: Int) {
         var settings: StreamSettings = StreamingNode.settings
-        settings.wholeByteCount = wholeByteCount
+        settings.entireSSTableByteCount = wholeByteCount
         StreamSource(
             engine: engine, host: host, messenger: messages, settings: settings, appliedEpoch: { 0 },
             truncate: { _ in }

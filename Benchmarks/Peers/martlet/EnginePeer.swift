@@ -212,7 +212,7 @@ final class EnginePeer: @unchecked Sendable {
     /// Reads the row that `key` names; false when something has to be waited for.
     private func read(_ table: TableStore) throws -> Bool {
         let key = unsafe RawSpan(_unsafeBytes: UnsafeRawBufferPointer(self.key))
-        let answer: RowAnswer = try table.readRow(
+        let answer: SingleRowResult = try table.readRow(
             token: Token(ofKey: key), key: key, clustering: key.extracting(0..<0), columns: nil, scratch: &scratch)
         switch answer {
         case .needsCursor: return false

@@ -21,7 +21,7 @@ enum EngineProgram {
                 _ = Terminal.write("martlet-engine: this is no order: \(line)\n", to: .error)
                 exit(64)
             }
-            waitForWork(on: host) { OwnProcess.print(try await carryOut(order, peer)) }
+            waitForWork(on: host) { CurrentProcess.print(try await carryOut(order, peer)) }
         }
         waitForWork(on: host) { await peer.close() }
         exit(0)

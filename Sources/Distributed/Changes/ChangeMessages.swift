@@ -73,7 +73,7 @@ struct ReadRequest: Sendable {
 }
 
 /// A replica's changes, oldest first.
-struct ReadAnswer: Sendable {
+struct ChangeReadResponse: Sendable {
     /// The response is complete up to this time.
     var through: Int64
     var horizon: Int64 = 0
@@ -138,7 +138,7 @@ extension ReadRequest {
     }
 }
 
-extension ReadAnswer {
+extension ChangeReadResponse {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         self.init(

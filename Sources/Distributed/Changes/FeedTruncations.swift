@@ -15,7 +15,7 @@ struct FeedTruncations: Sendable {
     private static let timeout: Duration = .seconds(2)
     /// How many times a joining node retries, over all tables, while a truncation runs or no peer responds.
     private static let retryLimit: Int = 20
-    private static let pause: Duration = .milliseconds(500)
+    private static let pollInterval: Duration = .milliseconds(500)
 
     private var members: [NodeID] { node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id) }
 
@@ -33,14 +33,14 @@ struct FeedTruncations: Sendable {
             // Twice, because a statement on one node can start a write on another, such as a counter's leader.
             for _ in 0..<2 { try await drain(members, closing, until: deadline) }
         } catch {
-            _ = await ask(members.filter(node.shards[0].view.responds), opening)
+            _ = await requestStatus(members.filter(node.shards[0].view.responds), opening)
             throw error
         }
         let renewal: any BackgroundWork = host.background.run("hold back writes", on: host.loops[0]) {
             var hasWarned: Bool = false
             while host.time.monotonicNanoseconds < deadline {
-                do { try await host.time.sleep(for: FeedTruncations.pause) } catch { return }
-                let silentCount: Int = await members.count - ask(members, closing).count
+                do { try await host.time.sleep(for: FeedTruncations.pollInterval) } catch { return }
+                let silentCount: Int = await members.count - requestStatus(members, closing).count
                 guard silentCount > 0, !hasWarned, !Task.isCancelled else { continue }
                 hasWarned = true
                 warn(of: base, "\(silentCount) of \(members.count) nodes did not confirm that writes are still paused")
@@ -49,7 +49,7 @@ struct FeedTruncations: Sendable {
         return {
             renewal.cancel()
             await renewal.wait()
-            let confirmedCount: Int? = try? await node.replica.run(on: 0) { _ in await ask(members, opening).count }
+            let confirmedCount: Int? = try? await node.replica.run(on: 0) { _ in await requestStatus(members, opening).count }
             guard confirmedCount != members.count else { return }
             log.info(
                 "Some nodes did not confirm the end of a truncation; they resume writes within five seconds",
@@ -59,7 +59,7 @@ struct FeedTruncations: Sendable {
 
     private func drain(_ members: [NodeID], _ closing: StatusRequest, until deadline: UInt64) async throws {
         let time: any TimeSource = node.parts.host.time
-        while case let drainedCount = await ask(members, closing).values.count(where: { $0.settled > 0 }),
+        while case let drainedCount = await requestStatus(members, closing).values.count(where: { $0.settled > 0 }),
             drainedCount < members.count
         {
             let aliveCount: Int = members.count(where: node.shards[0].view.liveness.isAlive)
@@ -76,9 +76,9 @@ struct FeedTruncations: Sendable {
     func place(truncationOf base: UUID) async {
         guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
         let members: [NodeID] = members
-        let first: [NodeID: FeedStatus] = await ask(members, StatusRequest(log: table, base: base, time: 0))
+        let first: [NodeID: FeedStatus] = await requestStatus(members, StatusRequest(log: table, base: base, time: 0))
         let newest: Int64 = first.values.map(\.newest).max() ?? 0
-        let second: [NodeID: FeedStatus] = await ask(members, StatusRequest(log: table, base: base, time: newest))
+        let second: [NodeID: FeedStatus] = await requestStatus(members, StatusRequest(log: table, base: base, time: newest))
         let silentCount: Int = members.count { first[$0] == nil || second[$0] == nil }
         if silentCount > 0 { warn(of: base, "\(silentCount) of \(members.count) nodes did not answer") }
         // A truncation has to work on a full disk.
@@ -98,7 +98,7 @@ struct FeedTruncations: Sendable {
         while let table = remaining.first {
             // No table has this ID, so the request advances no clock.
             let request: StatusRequest = StatusRequest(log: UUID(high: 0, low: 0), base: table.id, time: 0)
-            let answers: [NodeID: FeedStatus] = await ask(asked, request)
+            let answers: [NodeID: FeedStatus] = await requestStatus(asked, request)
             // Every member takes part in a truncation, so the silent ones are not needed.
             asked.removeAll { answers[$0] == nil }
             let isTruncating: Bool =
@@ -109,7 +109,7 @@ struct FeedTruncations: Sendable {
             } else if retryCount < FeedTruncations.retryLimit {
                 retryCount += 1
                 if asked.isEmpty { asked = others }
-                try await node.parts.host.time.sleep(for: FeedTruncations.pause)
+                try await node.parts.host.time.sleep(for: FeedTruncations.pollInterval)
                 continue
             } else if table.options.cdc {
                 warn(of: table.id, isTruncating ? "the table is being truncated" : "no other node answered")
@@ -119,8 +119,8 @@ struct FeedTruncations: Sendable {
     }
 
     /// Advances the clocks of `nodes` to the request's time, and returns the responses received.
-    private func ask(_ nodes: [NodeID], _ request: StatusRequest) async -> [NodeID: FeedStatus] {
-        await Fanout.ask(
+    private func requestStatus(_ nodes: [NodeID], _ request: StatusRequest) async -> [NodeID: FeedStatus] {
+        await FeedResponseCollector.send(
             .changeStatus, nodes.map { ($0, request.bytes) }, timeout: FeedTruncations.timeout, node,
             on: node.parts.host.loops[0]
         ).compactMapValues { try? FeedStatus($0.get()) }

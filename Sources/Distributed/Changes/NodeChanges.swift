@@ -138,7 +138,7 @@ package final class NodeChanges: Sendable {
         var timers: [UUID: RetentionTimer] = [:]
         while true {
             do { try await node.parts.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
-            guard node.parts.clock.data.hasStanding else { continue }
+            guard node.parts.clock.data.hasMeasuredSkew else { continue }
             let feeds: [(base: TableDefinition, log: TableDefinition)] = state.withLock { $0.feeds }
             for id in Set(timers.keys).subtracting(feeds.map(\.log.id)) { timers[id] = nil }
             for (base, table) in feeds {

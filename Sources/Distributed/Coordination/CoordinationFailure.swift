@@ -19,7 +19,7 @@ package enum ReplicaFailure: UInt16, Sendable, Hashable {
     case incompatibleSchema = 3
     case nodeDown = 5
     /// The replica's placement of the partition differs from the coordinator's, which retries. Never sent to clients.
-    case otherPlacement = 0x4001
+    case placementMismatch = 0x4001
 }
 
 extension [NodeID: ReplicaFailure] {

@@ -54,7 +54,7 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    package func take(_ options: ViewOptions) async {
+    package func configure(_ options: ViewOptions) async {
         await loop.value { [self] in
             builder.throttle.restart(bytesPerSecond: options.buildBytesPerSecond)
             checker.throttle.restart(bytesPerSecond: options.checkBytesPerSecond)
@@ -65,7 +65,7 @@ package final class NodeViews: @unchecked Sendable {
     /// Applies new cluster metadata. All shards must already have its schema and placement.
     package func follow(_ metadata: ClusterMetadata) async {
         await loop.value { [self] in
-            for entry in registry.take(metadata) {
+            for entry in registry.update(metadata) {
                 builder.cancel(entry)
                 records.drop(entry.build)
             }
@@ -122,7 +122,7 @@ package final class NodeViews: @unchecked Sendable {
             let members: [NodeID] = registry.members
             let request: [UInt8] = StatusRequest(view: view, kind: .buildStatus).bytes
             let results: [Result<BuildProgress, any Error>] = await registry.concurrently(members) { member in
-                let answer: [UInt8] = try await registry.ask(
+                let answer: [UInt8] = try await registry.sendRequest(
                     member, .viewStatus, request, timeout: CheckRun.statusTimeout)
                 var reader: ByteReader = ByteReader(answer.span.bytes)
                 return try BuildProgress(from: &reader)
@@ -181,7 +181,7 @@ package final class NodeViews: @unchecked Sendable {
             while hasWork {
                 do { try await registry.host.time.sleep(for: NodeViews.tick) } catch { return }
                 checker.collectRequests()
-                checker.askLeaders()
+                checker.sendCheckRequests()
                 records.publish()
                 await records.save()
             }

@@ -55,7 +55,7 @@ final class ViewRegistry: @unchecked Sendable {
     var lostNodes: [NodeID] { (metadata?.lostNodes ?? []).filter { !node.parts.liveness.isAlive($0) }.sorted() }
 
     /// Applies new cluster metadata, and returns the entries of the views that have been dropped.
-    func take(_ next: ClusterMetadata) -> [Entry] {
+    func update(_ next: ClusterMetadata) -> [Entry] {
         defer { metadata = next }
         if metadata?.schema.version == next.schema.version, metadata?.schema.epoch == next.schema.epoch { return [] }
         let before: [Entry] = entries
@@ -91,7 +91,7 @@ final class ViewRegistry: @unchecked Sendable {
     func name(of node: NodeID) -> String { topology.member(node)?.internode.description ?? node.description }
 
     /// Sends a request, and names the node in its errors.
-    func ask(_ target: NodeID, _ verb: Verb, _ body: [UInt8], timeout: Duration) async throws -> [UInt8] {
+    func sendRequest(_ target: NodeID, _ verb: Verb, _ body: [UInt8], timeout: Duration) async throws -> [UInt8] {
         if isStopped { throw ViewFailure.stopping }
         guard node.parts.liveness.isAlive(target) else { throw ViewFailure("\(name(of: target)) is down") }
         do throws(MessageFailure) {

@@ -5,9 +5,9 @@ import Primitives
 import Storage
 
 /// The SSTables in one directory: those of one Cassandra table, or of any number of Martlet tables.
-package struct FileFolder: Sendable {
+package struct SSTableFolder: Sendable {
     /// A Martlet SSTable.
-    package struct OwnFile: Sendable {
+    package struct MartletFile: Sendable {
         package let path: String
         /// The visible tokens. Data outside them may have been compacted and deleted since.
         package let tokens: ClosedRange<Token>
@@ -16,11 +16,11 @@ package struct FileFolder: Sendable {
     package let path: String
     /// The paths of Cassandra data files.
     package var cassandra: [String] = []
-    package var own: [OwnFile] = []
+    package var martlet: [MartletFile] = []
     /// The CQL file that defines the tables, in this directory or its nearest searched ancestor.
     package var schemaPath: String?
 
-    var isEmpty: Bool { cassandra.isEmpty && own.isEmpty }
+    var isEmpty: Bool { cassandra.isEmpty && martlet.isEmpty }
 
     /// Adds the SSTables among the directory's entries, and returns the other entries.
     fileprivate mutating func addSSTables(among names: [String], except leftovers: Set<String>) -> [String] {
@@ -32,7 +32,7 @@ package struct FileFolder: Sendable {
                 let prefix = String(name.dropLast(CassandraFileName.data.count))
                 if !leftovers.contains(prefix) { cassandra.append("\(path)/\(name)") }
             } else if name.hasSuffix(".sst") {
-                own.append(OwnFile(path: "\(path)/\(name)", tokens: CopyName.tokens(of: name)))
+                martlet.append(MartletFile(path: "\(path)/\(name)", tokens: SnapshotFileName.tokens(of: name)))
             } else if file == nil {
                 others.append(name)
             }
@@ -48,7 +48,7 @@ package struct FolderSearch {
     private static let depthLimit = 16
     /// Directories older than the live SSTables next to them, searched only if named. Keyspaces may also have these
     /// names.
-    private static let asideNames: Set<String> = ["snapshots", "backups"]
+    private static let archiveNames: Set<String> = ["snapshots", "backups"]
     private static let systemNames: Set<String> = [
         "system", "system_auth", "system_cluster_metadata", "system_distributed", "system_schema", "system_traces",
     ]
@@ -57,9 +57,9 @@ package struct FolderSearch {
     static func isSystem(_ keyspace: String) -> Bool { systemNames.contains(keyspace) }
 
     private let disk: any Disk
-    private var folders: [FileFolder] = []
+    private var folders: [SSTableFolder] = []
     /// Snapshots of tables that had no rows.
-    private var emptyTables: [FileFolder] = []
+    private var emptyTables: [SSTableFolder] = []
     private let withEmptyTables: Bool
     private var folderCount = 0
     private var snapshots: [String] = []
@@ -77,9 +77,9 @@ package struct FolderSearch {
     ///   Snapshots are then checked against their manifests.
     /// - Throws: if a path contains no SSTables. The error describes what it contains instead.
     package static func folders(_ paths: [String], on disk: any Disk, withEmptyTables: Bool = false)
-        async throws(FileProblem) -> [FileFolder]
+        async throws(SSTableToolError) -> [SSTableFolder]
     {
-        var all: [FileFolder] = []
+        var all: [SSTableFolder] = []
         for path in paths {
             var search = FolderSearch(disk, withEmptyTables: withEmptyTables)
             var path: Substring = path[...]
@@ -90,15 +90,15 @@ package struct FolderSearch {
         return all
     }
 
-    private mutating func start(_ path: String) async throws(FileProblem) {
+    private mutating func start(_ path: String) async throws(SSTableToolError) {
         let disk: any Disk = disk
         switch try await onDisk({ () throws(DiskError) in try await disk.kind(of: path) }) {
-        case nil: throw FileProblem("\(path) does not exist.")
-        case .file: try await take(file: path)
+        case nil: throw SSTableToolError("\(path) does not exist.")
+        case .file: try await addFile(file: path)
         case .directory:
             try await visit(path, schemaPath: nil, depth: 0)
             if withEmptyTables, !folders.isEmpty, let first = skipped.first {
-                throw FileProblem(
+                throw SSTableToolError(
                     "\(first) would be skipped. Name each directory to import, or move that one away.")
             }
             if ignoresLinks, folders.isEmpty { try await forgetLinkedSnapshots() }
@@ -109,19 +109,19 @@ package struct FolderSearch {
             }
             guard folders.isEmpty else { return }
             guard snapshots.isEmpty || isOneSnapshot && !emptyTables.isEmpty else {
-                throw FileProblem(
+                throw SSTableToolError(
                     "There are no SSTables in \(path), but it contains several snapshots: name one of them, such as "
                         + "\(snapshots[0]).")
             }
             guard emptyTables.isEmpty else { return }
-            throw FileProblem(
+            throw SSTableToolError(
                 "There are no SSTables in \(path): neither Cassandra's, such as nb-1-big-Data.db, nor Martlet's, such "
                     + "as 1.sst."
             )
         }
     }
 
-    private mutating func forgetLinkedSnapshots() async throws(FileProblem) {
+    private mutating func forgetLinkedSnapshots() async throws(SSTableToolError) {
         let disk: any Disk = disk
         var kept: [String] = []
         for path in snapshots {
@@ -131,18 +131,18 @@ package struct FolderSearch {
         snapshots = kept
     }
 
-    private mutating func take(file path: String) async throws(FileProblem) {
+    private mutating func addFile(file path: String) async throws(SSTableToolError) {
         let slash: String.Index = path.lastIndex(of: "/").map { path.index(after: $0) } ?? path.startIndex
         let (folder, name) = (String(path[..<slash]), String(path[slash...]))
-        var found = FileFolder(path: folder.isEmpty ? "." : folder.count > 1 ? String(folder.dropLast()) : folder)
+        var found = SSTableFolder(path: folder.isEmpty ? "." : folder.count > 1 ? String(folder.dropLast()) : folder)
         if let file = CassandraFileName(name) {
-            found.cassandra = [folder + file.other(CassandraFileName.data)]
+            found.cassandra = [folder + file.sibling(CassandraFileName.data)]
         } else if CassandraFileName.isLegacyData(name) {
             found.cassandra = [path]
         } else if name.hasSuffix(".sst") {
-            found.own = [FileFolder.OwnFile(path: path, tokens: CopyName.tokens(of: path))]
+            found.martlet = [SSTableFolder.MartletFile(path: path, tokens: SnapshotFileName.tokens(of: path))]
         } else {
-            throw FileProblem("\(path) is not an SSTable.")
+            throw SSTableToolError("\(path) is not an SSTable.")
         }
         let (disk, schemaPath) = (disk, folder + FolderSearch.schemaName)
         if try await onDisk({ () throws(DiskError) in try await disk.kind(of: schemaPath) }) != nil {
@@ -151,22 +151,22 @@ package struct FolderSearch {
         folders.append(found)
     }
 
-    private mutating func visit(_ path: String, schemaPath: String?, depth: Int) async throws(FileProblem) {
+    private mutating func visit(_ path: String, schemaPath: String?, depth: Int) async throws(SSTableToolError) {
         folderCount += 1
         guard folderCount <= FolderSearch.folderLimit, depth <= FolderSearch.depthLimit else {
-            throw FileProblem("There are too many directories in \(path) to search: name the table directories.")
+            throw SSTableToolError("There are too many directories in \(path) to search: name the table directories.")
         }
         let disk: any Disk = disk
         let names: [String] = try await onDisk { () throws(DiskError) in try await disk.list(path) }
-        var folder = FileFolder(path: path, schemaPath: schemaPath)
+        var folder = SSTableFolder(path: path, schemaPath: schemaPath)
         let schema: String? =
             names.contains(FolderSearch.schemaName)
             ? FolderSearch.schemaName : names.first(where: LinkedSnapshot.isSchema)
         if let schema { folder.schemaPath = "\(path)/\(schema)" }
         if names.contains("layout") || names.contains(where: LinkedSnapshot.isManifest) { ignoresLinks = true }
-        let leftovers: Set<String> = try await Transactions.leftovers(names, in: path, on: disk)
+        let leftovers: Set<String> = try await CassandraTransactionLogs.leftovers(names, in: path, on: disk)
         let others: [String] = folder.addSSTables(among: names, except: leftovers)
-        if others.contains("manifest") { folder.own = try await live(in: path) }
+        if others.contains("manifest") { folder.martlet = try await live(in: path) }
         let manifest: String? = withEmptyTables ? try manifestName(among: names, in: path) : nil
         if let manifest { try await requireListedFiles(of: manifest, in: path, names) }
         if !folder.isEmpty {
@@ -181,7 +181,7 @@ package struct FolderSearch {
             guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: inner) }) == .directory else {
                 continue
             }
-            var isAside: Bool = FolderSearch.asideNames.contains(name)
+            var isAside: Bool = FolderSearch.archiveNames.contains(name)
             if isAside, folder.isEmpty, try await isKeyspace(inner) { isAside = false }
             // Incremental backups that were copied next to a snapshot belong to it.
             if name == "backups", folder.isEmpty, CassandraFolderName(path) == nil,
@@ -204,7 +204,7 @@ package struct FolderSearch {
     }
 
     /// Whether a directory contains Cassandra table directories (`TABLE-ID`) and is not itself inside one.
-    private func isKeyspace(_ path: String) async throws(FileProblem) -> Bool {
+    private func isKeyspace(_ path: String) async throws(SSTableToolError) -> Bool {
         let parent: Substring = path.split(separator: "/").dropLast().last ?? ""
         guard CassandraFolderName(String(parent)) == nil else { return false }
         let disk: any Disk = disk
@@ -216,7 +216,7 @@ package struct FolderSearch {
             }
             // The name alone is not enough, because a Martlet snapshot may have a name of that pattern.
             let contents: [String] = try await onDisk { () throws(DiskError) in try await disk.list(table) }
-            if contents.contains(where: { CassandraFileName($0) != nil || FolderSearch.asideNames.contains($0) }) {
+            if contents.contains(where: { CassandraFileName($0) != nil || FolderSearch.archiveNames.contains($0) }) {
                 return true
             }
         }
@@ -224,10 +224,10 @@ package struct FolderSearch {
     }
 
     /// Returns the manifest name if the directory is a table's snapshot, or nil.
-    private func manifestName(among names: [String], in path: String) throws(FileProblem) -> String? {
+    private func manifestName(among names: [String], in path: String) throws(SSTableToolError) -> String? {
         let linked: [String] = names.filter(LinkedSnapshot.isManifest)
         guard linked.count <= 1 else {
-            throw FileProblem(
+            throw SSTableToolError(
                 "\(path) has the files of several backups, which together can bring deleted rows back. Fetch one backup "
                     + "into an empty directory with medusa download, and import that.")
         }
@@ -236,10 +236,10 @@ package struct FolderSearch {
     }
 
     /// Rejects a partial copy of a snapshot, because a missing SSTable may have held tombstones for rows in the others.
-    private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(FileProblem) {
+    private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(SSTableToolError) {
         let manifest: String = try await disk.text(of: "\(path)/\(name)")
         if manifest.contains(LinkedSnapshot.incompleteMark) {
-            throw FileProblem(
+            throw SSTableToolError(
                 "The snapshot in \(path) is incomplete: the table had corrupt or missing SSTables. Use another replica's, "
                     + "or remove \(name) to import what is there; deleted rows may come back then.")
         }
@@ -247,22 +247,22 @@ package struct FolderSearch {
         for text in manifest.split(separator: "\"") where [".sst", "-Data.db", ".cql"].contains(where: text.hasSuffix) {
             // Cassandra also lists index SSTables, which are in subdirectories and are not needed.
             if text.contains("/") || present.contains(String(text)) { continue }
-            throw FileProblem(
+            throw SSTableToolError(
                 "The snapshot in \(path) is incomplete: its \(name) lists \(text), which is missing. Copy it again, "
                     + "or remove \(name) to import what is there; deleted rows may come back then.")
         }
     }
 
     /// Returns a shard's live SSTables according to its manifest.
-    private func live(in path: String) async throws(FileProblem) -> [FileFolder.OwnFile] {
+    private func live(in path: String) async throws(SSTableToolError) -> [SSTableFolder.MartletFile] {
         let file = ManifestFile(path: "\(path)/manifest", magic: ShardManifest.magic, disk: disk)
         do {
             guard let bytes = try await file.read() else { return [] }
             return try ShardManifest(decoding: bytes).tables.filter { !$0.isDropped }.flatMap(\.files).map { file in
-                FileFolder.OwnFile(path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens)
+                SSTableFolder.MartletFile(path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens)
             }
         } catch {
-            throw FileProblem("The manifest in \(path) cannot be read: \(error).")
+            throw SSTableToolError("The manifest in \(path) cannot be read: \(error).")
         }
     }
 }
@@ -271,11 +271,11 @@ package struct FolderSearch {
 /// adds and removes. Both sets may exist if Cassandra was stopped, or the directory was copied, during the compaction.
 ///
 ///     ADD:[PATH/nb-5-big-,0,8][checksum]      REMOVE:[…][…]      COMMIT:[,0,0][…]
-private enum Transactions {
+private enum CassandraTransactionLogs {
     /// Returns the name prefixes of the SSTables to ignore.
     static func leftovers(
         _ names: [String], in path: String, on disk: any Disk
-    ) async throws(FileProblem) -> Set<String> {
+    ) async throws(SSTableToolError) -> Set<String> {
         var leftovers: Set<String> = []
         for name in names where name.hasSuffix(".log") && name.contains("_txn_") {
             let lines: [Substring] = try await disk.text(of: "\(path)/\(name)").split(whereSeparator: \.isNewline)

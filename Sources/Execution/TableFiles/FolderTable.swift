@@ -9,12 +9,12 @@ package import Storage
 /// An open Cassandra or Martlet SSTable.
 package enum TableFile: Sendable {
     case cassandra(CassandraSSTable)
-    case own(SSTable)
+    case martlet(SSTable)
 
     package var path: String {
         switch self {
         case .cassandra(let file): file.path
-        case .own(let file): file.path
+        case .martlet(let file): file.path
         }
     }
 
@@ -27,7 +27,7 @@ package enum TableFile: Sendable {
         _ table: TableDefinition, droppedAt: [String: Int64] = [:], importedSeconds: Int64? = nil
     ) async throws -> any PieceSource {
         switch self {
-        case .own(let file): return StoredPieces(file, importedSeconds: importedSeconds)
+        case .martlet(let file): return MartletPieceSource(file, importedSeconds: importedSeconds)
         case .cassandra(let file):
             let translation: TableTranslation
             do throws(InvalidValue) {
@@ -41,12 +41,12 @@ package enum TableFile: Sendable {
     var latestTimestamp: Int64 {
         switch self {
         case .cassandra(let file): file.statistics.maximumTimestamp
-        case .own(let file): file.statistics.maxTimestamp
+        case .martlet(let file): file.statistics.maxTimestamp
         }
     }
 
     func close() async {
-        if case .own(let file) = self { await file.close() }
+        if case .martlet(let file) = self { await file.close() }
     }
 }
 
@@ -76,16 +76,16 @@ package struct FolderTable: Sendable {
 
     /// Rejects a table that cannot hold a column that Cassandra dropped and re-added. The column's new cells would be
     /// discarded with the dropped ones.
-    func requireReaddedColumns(in table: TableDefinition) throws(FileProblem) {
+    func requireReaddedColumns(in table: TableDefinition) throws(SSTableToolError) {
         for column in definition.statics + definition.regulars {
             guard let dropped = droppedAt[column.name],
                 !table.droppedColumns.contains(where: { $0.name == column.name && $0.droppedAt > dropped }),
                 !table.columns.contains(where: {
                     $0.name == column.name && ($0.kind == column.kind || table.isStaticCompact)
-                        && $0.type.canTake(column.type)
+                        && $0.type.isCompatible(column.type)
                 })
             else { continue }
-            throw FileProblem(
+            throw SSTableToolError(
                 "The snapshot has a column \(column.name) \(column.type.cqlName), which \(table.keyspace).\(table.name) "
                     + "does not have with that type. Add it, or drop the table and let the import create it.")
         }
@@ -100,7 +100,7 @@ package struct FolderTable: Sendable {
     ///   - namesKeyspace: whether the path names an existing keyspace. If so, a comment cannot redirect the SSTables.
     /// - Returns: one table, or all tables in a shard's directory.
     package static func tables(
-        in folder: FileFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, types: [CQLType] = [],
+        in folder: SSTableFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, types: [CQLType] = [],
         namesKeyspace: Bool = false, on disk: any Disk
     ) async throws -> [FolderTable] {
         let place = CassandraFolderName(folder.path)
@@ -110,12 +110,12 @@ package struct FolderTable: Sendable {
         if text == nil, let path = folder.schemaPath {
             text = try SchemaText(
                 try await disk.text(of: path), path: path, keyspace: place?.keyspace,
-                columnTypes: folder.own.isEmpty ? types + files.flatMap(\.header.types) : [])
+                columnTypes: folder.martlet.isEmpty ? types + files.flatMap(\.header.types) : [])
         }
         if namesKeyspace, let place { text?.keepComments(about: place) }
         var tables: [FolderTable] = []
         if !folder.cassandra.isEmpty { tables.append(try cassandra(folder, place, text, files)) }
-        if !folder.own.isEmpty { tables += try await own(folder, text, fallback, disk) }
+        if !folder.martlet.isEmpty { tables += try await martletTables(folder, text, fallback, disk) }
         // Return an empty table if the schema file creates one. That of a materialized view does not.
         if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
             tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
@@ -131,16 +131,16 @@ package struct FolderTable: Sendable {
     }
 
     private static func cassandra(
-        _ folder: FileFolder, _ place: CassandraFolderName?, _ text: SchemaText?, _ files: [CassandraSSTable]
+        _ folder: SSTableFolder, _ place: CassandraFolderName?, _ text: SchemaText?, _ files: [CassandraSSTable]
     ) throws -> FolderTable {
         let known: TableDefinition? = text?.table(of: place, headers: files.map(\.header))
         let id: UUID = place.flatMap { UUID(text: $0.id.dashed) } ?? UUID(high: 0, low: 0)
         let definition: TableDefinition? =
             known
-            ?? TableFromFiles.definition(
+            ?? SchemaInference.definition(
                 keyspace: place?.keyspace ?? "", name: place?.table ?? "", id: id, headers: files.map(\.header))
         guard let definition else {
-            throw FileProblem(
+            throw SSTableToolError(
                 "The SSTables in \(folder.path) belong to different tables: put each table's SSTables in a separate directory."
             )
         }
@@ -150,13 +150,13 @@ package struct FolderTable: Sendable {
             mayBeView: text?.hasView == true, hasDeclaredTypes: known != nil && text?.omitsTypes == false)
     }
 
-    private static func own(
-        _ folder: FileFolder, _ text: SchemaText?, _ fallback: TableDefinition?, _ disk: any Disk
+    private static func martletTables(
+        _ folder: SSTableFolder, _ text: SchemaText?, _ fallback: TableDefinition?, _ disk: any Disk
     ) async throws -> [FolderTable] {
         var files: [UUID: [TableFile]] = [:]
-        for file in folder.own {
+        for file in folder.martlet {
             let table: SSTable = try await SSTable.open(path: file.path, disk: disk, clip: file.tokens)
-            files[table.statistics.tableID, default: []].append(.own(table))
+            files[table.statistics.tableID, default: []].append(.martlet(table))
         }
         var known: [TableDefinition] =
             try text.map { try $0.tables.filter { files[$0.id] != nil }.map($0.stored) } ?? []
@@ -167,7 +167,7 @@ package struct FolderTable: Sendable {
         }
         return try files.sorted { $0.key.description < $1.key.description }.map { id, files in
             guard let definition = known.first(where: { $0.id == id }) else {
-                throw FileProblem(
+                throw SSTableToolError(
                     "\(files[0].path) belongs to table id \(id), whose schema is unknown. Put the schema.cql of a "
                         + "snapshot beside it, or name one with --schema.")
             }
@@ -180,7 +180,7 @@ package struct FolderTable: Sendable {
         var folder: Substring = path[...]
         for _ in 0..<4 {
             let metadata = "\(folder)/metadata"
-            if let kept = try await ClusterMetadata.kept(in: metadata, on: disk) {
+            if let kept = try await ClusterMetadata.load(in: metadata, on: disk) {
                 return kept.schema.sortedKeyspaces.flatMap(\.sortedTables)
             }
             guard let slash = folder.lastIndex(of: "/"), slash != folder.startIndex else { return [] }

@@ -39,7 +39,7 @@ package struct SchemaText {
     ///   - path: the source of the text, for error messages.
     ///   - keyspace: the keyspace for unqualified names.
     ///   - columnTypes: supplies user-defined types. Cassandra 3 snapshots omit those inside collections and tuples.
-    package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = []) throws(FileProblem)
+    package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = []) throws(SSTableToolError)
     {
         self.path = path
         let layout: String? = ViewStatementText.layout(inSnapshot: text)
@@ -49,7 +49,7 @@ package struct SchemaText {
         let (pieces, remainder) = StatementSplitter.split(
             SnapshotStatement.spellingEmptyType(in: layout ?? text) + "\n;")
         guard remainder == .nothing else {
-            throw FileProblem("\(path) ends in the middle of a statement.")
+            throw SSTableToolError("\(path) ends in the middle of a statement.")
         }
         let isCassandra3: Bool = SnapshotStatement.isFromCassandra3(text)
         var statements: [Statement] = []
@@ -86,9 +86,9 @@ package struct SchemaText {
         commentedTables.removeAll { $0.keyspace != folder.keyspace || $0.name != folder.table }
     }
 
-    private func parse(_ text: String) throws(FileProblem) -> Statement {
+    private func parse(_ text: String) throws(SSTableToolError) -> Statement {
         do throws(CQLSyntaxError) { return try CQLParser.parse(text).statement } catch {
-            throw FileProblem("\(path) has a statement that cannot be read: \(error).")
+            throw SSTableToolError("\(path) has a statement that cannot be read: \(error).")
         }
     }
 
@@ -98,7 +98,7 @@ package struct SchemaText {
         if found.fieldNames.count > knownTypes[found.name]?.fieldNames.count ?? 0 { knownTypes[found.name] = found }
     }
 
-    private mutating func apply(_ statement: Statement, _ keyspace: String) throws(FileProblem) {
+    private mutating func apply(_ statement: Statement, _ keyspace: String) throws(SSTableToolError) {
         switch statement {
         case .createType(let create): return try createType(create, in: create.type.keyspace ?? keyspace)
         case .createTable(let create): return try createTable(create, in: create.table.keyspace ?? keyspace)
@@ -123,7 +123,7 @@ package struct SchemaText {
         try change(statement, keyspace)
     }
 
-    private mutating func createType(_ create: CreateTypeStatement, in keyspace: String) throws(FileProblem) {
+    private mutating func createType(_ create: CreateTypeStatement, in keyspace: String) throws(SSTableToolError) {
         makeKeyspace(keyspace)
         // Cassandra 3 repeats a type that is used both frozen and unfrozen.
         guard schema.keyspaces[keyspace]?.types[create.type.name]?.fieldNames != create.fields.map(\.name) else {
@@ -132,13 +132,13 @@ package struct SchemaText {
         typeDepth += 1
         defer { typeDepth -= 1 }
         guard typeDepth <= MarshalClassName.maximumDepth else {
-            throw FileProblem("\(path) nests its types too deeply.")
+            throw SSTableToolError("\(path) nests its types too deeply.")
         }
         for field in create.fields { try supplyTypes(of: field.type, in: keyspace) }
         try change(.createType(create), keyspace)
     }
 
-    private mutating func createTable(_ create: CreateTableStatement, in keyspace: String) throws(FileProblem) {
+    private mutating func createTable(_ create: CreateTableStatement, in keyspace: String) throws(SSTableToolError) {
         // Medusa's schema.cql has the system tables too.
         if FolderSearch.isSystem(keyspace) { return }
         makeKeyspace(keyspace)
@@ -163,7 +163,7 @@ package struct SchemaText {
     }
 
     /// Creates the user-defined types that a declaration uses and the text has not created.
-    private mutating func supplyTypes(of type: TypeName, in keyspace: String) throws(FileProblem) {
+    private mutating func supplyTypes(of type: TypeName, in keyspace: String) throws(SSTableToolError) {
         switch type {
         case .native, .custom: return
         case .list(let part), .set(let part), .frozen(let part), .vector(let part, _):
@@ -176,7 +176,7 @@ package struct SchemaText {
                 return try createType(later, in: keyspace)
             }
             guard let known = knownTypes.removeValue(forKey: name.name) else {
-                throw FileProblem(
+                throw SSTableToolError(
                     "\(path) uses the type \(name.name) without creating it. Add the output of Cassandra's "
                         + "DESCRIBE TYPE \(keyspace).\(name.name) at the top of that file.")
             }
@@ -195,7 +195,7 @@ package struct SchemaText {
         schema.keyspaces[name] = KeyspaceDefinition(name: name, replication: [:])
     }
 
-    private mutating func change(_ statement: Statement, _ keyspace: String) throws(FileProblem) {
+    private mutating func change(_ statement: Statement, _ keyspace: String) throws(SSTableToolError) {
         // This placeholder ID is never used, because the table gets a real one when it is created.
         let id = UUID(high: 0, low: UInt64(schema.epoch) + 1)
         var context: SchemaContext = SchemaContext(
@@ -204,7 +204,7 @@ package struct SchemaText {
         do {
             guard let next = try SchemaTransition.applying(statement, to: schema, context: context) else { return }
             schema = next.schema
-        } catch { throw FileProblem("\(path) cannot be used: \(error.message).") }
+        } catch { throw SSTableToolError("\(path) cannot be used: \(error.message).") }
     }
 
     /// Returns the parts of a table's statements that its definition lacks, such as "the option read_repair_chance".
@@ -215,10 +215,10 @@ package struct SchemaText {
     }
 
     /// One of `tables` as Martlet's own SSTables store it: with compact storage, if it is declared so.
-    func stored(_ table: TableDefinition) throws(FileProblem) -> TableDefinition {
+    func stored(_ table: TableDefinition) throws(SSTableToolError) -> TableDefinition {
         guard declaresCompactStorage(for: table) else { return table }
         do { return try CompactLayout.applied(to: table) } catch {
-            throw FileProblem("\(path) cannot be used: \(error.message).")
+            throw SSTableToolError("\(path) cannot be used: \(error.message).")
         }
     }
 

@@ -8,11 +8,11 @@ import Query
 /// column that the table lacks would be invisible, and would later appear in the next column that is added.
 package enum SnapshotColumns {
     /// Does nothing if the directory has no schema file that defines the table.
-    package static func require(of folder: FileFolder, in table: TableDefinition, on disk: any Disk) async throws {
-        guard !folder.own.isEmpty, let path = folder.schemaPath else { return }
+    package static func require(of folder: SSTableFolder, in table: TableDefinition, on disk: any Disk) async throws {
+        guard !folder.martlet.isEmpty, let path = folder.schemaPath else { return }
         let text: String = try await disk.text(of: path)
         // Schema files written by release 1.0 contain neither the column IDs nor the user-defined types.
-        let hasIDs: Bool = text.contains(ColumnNumbers.extensionName)
+        let hasIDs: Bool = text.contains(ColumnIDExtension.extensionName)
         let schema: SchemaText = try SchemaText(text, path: path, columnTypes: hasIDs ? [] : table.columns.map(\.type))
         guard let declared = schema.tables.first(where: { $0.id == table.id }) else { return }
         let snapshot: TableDefinition = try schema.stored(declared)
@@ -22,13 +22,13 @@ package enum SnapshotColumns {
             let isThere: Bool = columns.contains { $0.name == column.name && (!hasIDs || $0.id == column.id) }
             let isTaken: Bool = hasIDs && columns.contains { $0.id == column.id && $0.name != column.name }
             if isThere || isDropped && !isTaken { continue }
-            throw FileProblem(
+            throw SSTableToolError(
                 "The snapshot in \(folder.path) has the column \(column.name), which \(table.keyspace).\(table.name) lacks or "
                     + "has added in another order. Drop the table, and create it from the snapshot's schema.cql.")
         }
         try requireTypes(of: snapshot, in: table, path: folder.path)
         guard hasIDs, snapshot.nextColumnID > table.nextColumnID else { return }
-        throw FileProblem(
+        throw SSTableToolError(
             "The snapshot in \(folder.path) has cells of a dropped column that \(table.keyspace).\(table.name) never had. "
                 + "Drop the table, and create it from the snapshot's schema.cql.")
     }
@@ -38,7 +38,7 @@ package enum SnapshotColumns {
         guard snapshot.partitionKey.count == table.partitionKey.count,
             snapshot.clustering.count == table.clustering.count
         else {
-            throw FileProblem(
+            throw SSTableToolError(
                 "The snapshot in \(path) has a different primary key from \(table.keyspace).\(table.name). "
                     + "Drop the table, and create it from the snapshot's schema.cql.")
         }
@@ -61,7 +61,7 @@ package enum SnapshotColumns {
             let source: TableDefinition? =
                 found.hasDeclaredTypes
                 ? found.definition
-                : TableFromFiles.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
+                : SchemaInference.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
             for column in source?.columns ?? [] {
                 guard let own = counterpart(of: column, in: table), hasReorderedFields(own.type, column.type),
                     file.statistics.maximumTimestamp > droppedAt(own, in: table) ?? .min
@@ -71,8 +71,8 @@ package enum SnapshotColumns {
         }
     }
 
-    private static func mismatch(_ column: ColumnDefinition, _ table: TableDefinition, path: String) -> FileProblem {
-        FileProblem(
+    private static func mismatch(_ column: ColumnDefinition, _ table: TableDefinition, path: String) -> SSTableToolError {
+        SSTableToolError(
             "The snapshot in \(path) has the column \(column.name) \(column.type.cqlName), which has another type or other "
                 + "fields in \(table.keyspace).\(table.name), or another order. Create the table and its types as in the "
                 + "snapshot's schema. If fields have exchanged their names since, rename them back for the import.")
@@ -98,7 +98,7 @@ package enum SnapshotColumns {
             return false
         }
         let (new, old): (CQLType, CQLType) = (own.type.withoutUserTypes, column.type.withoutUserTypes)
-        if own.type.canTake(column.type) || new.canTake(old) { return true }
+        if own.type.isCompatible(column.type) || new.isCompatible(old) { return true }
         if column.kind == .partitionKey, widensToVarint(new, old) { return false }
         return column.kind != .clustering && old != .counter && new.canReadValues(of: old) && new.canReadPaths(of: old)
     }

@@ -114,7 +114,7 @@ package struct SnapshotLinks: Sendable {
     private func begin(_ record: Record, _ contents: LinkedSnapshot) async throws -> String {
         let directory: String = "\(dataDirectory)/\(record.linksPath)"
         guard try await disk.kind(of: directory) == nil else {
-            throw FileProblem("\(directory) already exists. Move it away, or use another snapshot name.")
+            throw SSTableToolError("\(directory) already exists. Move it away, or use another snapshot name.")
         }
         try await disk.createDirectory("\(records)/\(record.tag)/\(record.name)")
         for path in ["\(records)/\(record.tag)", records, dataDirectory] { try await disk.syncDirectory(path) }

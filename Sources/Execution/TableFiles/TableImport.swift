@@ -15,7 +15,7 @@ package protocol ImportTarget: Sendable {
     /// Whether tables can be created `WITH COMPACT STORAGE`.
     var allowsCompactTables: Bool { get }
     /// Creates a table and its types. A table whose ID starts with zeros gets a new ID.
-    func make(_ table: TableDefinition) async throws
+    func createTable(_ table: TableDefinition) async throws
     /// Called once per directory, before a table's rows are written. From the first call until `end`, replicas keep the
     /// table's tombstones.
     ///
@@ -52,7 +52,7 @@ package struct TableImport: Sendable {
     package struct Progress: Sendable {
         package var note: @Sendable (String) -> Void = { _ in }
         package var count: @Sendable (_ done: Int, _ all: Int) -> Void = { _, _ in }
-        package var isStopWanted: @Sendable () -> Bool = { false }
+        package var isStopRequested: @Sendable () -> Bool = { false }
 
         package init() {}
     }
@@ -62,7 +62,7 @@ package struct TableImport: Sendable {
     private let nowSeconds: Int64
     private let progress: Progress
     /// The target table for all SSTables, overriding what their directories specify.
-    private let wanted: TableDefinition?
+    private let targetTable: TableDefinition?
     private let verifies: Bool
 
     /// The size of a write batch, whose mutations are sent to their replicas concurrently.
@@ -76,14 +76,14 @@ package struct TableImport: Sendable {
         self.target = target
         self.disk = disk
         self.nowSeconds = nowSeconds
-        self.wanted = wanted
+        self.targetTable = wanted
         self.verifies = verifies
         self.progress = progress
     }
 
-    package func run(_ folders: [FileFolder]) async throws -> [Outcome] {
+    package func run(_ folders: [SSTableFolder]) async throws -> [Outcome] {
         let outcomes: [Outcome]
-        do { outcomes = try await take(folders) } catch {
+        do { outcomes = try await importFolders(folders) } catch {
             await target.end()
             throw error
         }
@@ -91,7 +91,7 @@ package struct TableImport: Sendable {
         return outcomes
     }
 
-    private func take(_ folders: [FileFolder]) async throws -> [Outcome] {
+    private func importFolders(_ folders: [SSTableFolder]) async throws -> [Outcome] {
         var outcomes: [Outcome] = []
         var begun: [String: UUID] = [:]
         for folder in folders {
@@ -108,14 +108,14 @@ package struct TableImport: Sendable {
                 do {
                     if table.definition.isChangeLog {
                         outcome = TableImport.skippedLog(in: folder)
-                    } else if wanted == nil, try table.isView || own(table)?.isView == true {
+                    } else if targetTable == nil, try table.isView || existingTable(table)?.isView == true {
                         outcome.isSkipped = true
                         outcome.warning =
                             "\(folder.path) was skipped: a materialized view gets its rows from its base "
                             + "table. Create the view if it does not exist."
                     } else {
-                        if wanted == nil { try requireMatch(of: table, with: folder, among: folders) }
-                        try await take(table, in: folder, &outcome, &begun)
+                        if targetTable == nil { try requireMatch(of: table, with: folder, among: folders) }
+                        try await importTable(table, in: folder, &outcome, &begun)
                     }
                 } catch let stop as CancellationError {
                     throw stop
@@ -129,49 +129,49 @@ package struct TableImport: Sendable {
         return outcomes
     }
 
-    private static func skippedLog(in folder: FileFolder) -> Outcome {
+    private static func skippedLog(in folder: SSTableFolder) -> Outcome {
         Outcome(folder: folder.path, warning: "The change log in \(folder.path) was skipped.", isSkipped: true)
     }
 
-    private func open(_ folder: FileFolder) async throws -> [FolderTable] {
-        var existing: TableDefinition? = wanted
+    private func open(_ folder: SSTableFolder) async throws -> [FolderTable] {
+        var existing: TableDefinition? = targetTable
         var namesKeyspace: Bool = false
         if existing == nil, let place = CassandraFolderName(folder.path), let keyspace = place.keyspace {
             existing = try target.table(keyspace, place.table)
             namesKeyspace = try target.hasKeyspace(keyspace)
         }
         return try await FolderTable.tables(
-            in: folder, fallback: wanted, types: existing?.columns.map(\.type) ?? [], namesKeyspace: namesKeyspace,
+            in: folder, fallback: targetTable, types: existing?.columns.map(\.type) ?? [], namesKeyspace: namesKeyspace,
             on: disk)
     }
 
     /// - Parameter begun: the IDs of the tables that earlier directories were imported into, by name.
-    private func take(
-        _ found: FolderTable, in folder: FileFolder, _ outcome: inout Outcome, _ begun: inout [String: UUID]
+    private func importTable(
+        _ found: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ begun: inout [String: UUID]
     ) async throws {
         let name = "\(found.definition.keyspace).\(found.definition.name)"
-        outcome.table = wanted.map { "\($0.keyspace).\($0.name)" } ?? name
+        outcome.table = targetTable.map { "\($0.keyspace).\($0.name)" } ?? name
         if SystemKeyspaceNames.isSystem(found.definition.keyspace) || FolderSearch.isSystem(found.definition.keyspace) {
-            throw FileProblem(
+            throw SSTableToolError(
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
         }
         // A table that was dropped after an earlier directory was imported must not be recreated by this one.
         if let earlier = begun[name] { try await target.begin(earlier) }
-        var table: TableDefinition = try wanted ?? own(found) ?? found.definition
-        let isThere: Bool = try wanted != nil || own(found) != nil
+        var table: TableDefinition = try targetTable ?? existingTable(found) ?? found.definition
+        let isThere: Bool = try targetTable != nil || existingTable(found) != nil
         if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
         if isThere { try SnapshotColumns.requireFieldOrder(of: found, in: table) }
         if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
-        if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
+        if isThere { try await target.begin(table.id) } else { try checkCanBeCreated(found) }
         progress.note("\(outcome.table ?? name) from \(folder.path)")
         if verifies {
             for file in found.files { try await read(file, table, found) { _ in } }
         }
         if !isThere {
             outcome.warning = try await create(found, named: name, from: folder)
-            guard let made = try own(found) else {
-                throw FileProblem("The table \(name) was dropped during the import.")
+            guard let made = try existingTable(found) else {
+                throw SSTableToolError("The table \(name) was dropped during the import.")
             }
             table = made
             // The new table uses the user-defined types that the keyspace already had.
@@ -192,7 +192,7 @@ package struct TableImport: Sendable {
     /// Creates the table for a directory.
     ///
     /// - Returns: a warning that lists what was omitted.
-    private func create(_ found: FolderTable, named name: String, from folder: FileFolder) async throws -> String? {
+    private func create(_ found: FolderTable, named name: String, from folder: SSTableFolder) async throws -> String? {
         var table: TableDefinition = found.definition
         var omissions: [String] = found.omissions
         var warnings: [String] = []
@@ -207,7 +207,7 @@ package struct TableImport: Sendable {
                 omissions.append("COMPACT STORAGE")
             }
         }
-        try await target.make(table)
+        try await target.createTable(table)
         if !omissions.isEmpty {
             warnings.append(
                 "\(name) was created without \(omissions.joined(separator: ", ")): not supported as written in "
@@ -219,7 +219,7 @@ package struct TableImport: Sendable {
     /// Rejects a table from a `schema.cql` above the table's directory if the directory is named after another table.
     /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it. The file may
     /// rename a table, as long as it does not merge several.
-    private func requireMatch(of found: FolderTable, with folder: FileFolder, among folders: [FileFolder]) throws {
+    private func requireMatch(of found: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws {
         let table: TableDefinition = found.definition
         guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
             CassandraFolderName(path) != place, !place.hasID(of: table)
@@ -236,28 +236,28 @@ package struct TableImport: Sendable {
             return other.table == place.table ? other.keyspace != place.keyspace && other.id != place.id : isRenamed
         }
         guard merges || isRenamed && found.mayBeView else { return }
-        throw FileProblem(
+        throw SSTableToolError(
             "\(path) does not create the table \(keyspace).\(place.table). Move its directory away if it is a materialized "
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")
     }
 
     /// Returns the cluster's table that a directory's SSTables belong to.
-    private func own(_ found: FolderTable) throws -> TableDefinition? {
+    private func existingTable(_ found: FolderTable) throws -> TableDefinition? {
         try target.table(found.definition.keyspace, found.definition.name)
     }
 
-    private func checkCanBeMade(_ found: FolderTable) throws(FileProblem) {
+    private func checkCanBeCreated(_ found: FolderTable) throws(SSTableToolError) {
         let (keyspace, name) = (found.definition.keyspace, found.definition.name)
         guard !keyspace.isEmpty, !name.isEmpty else {
-            throw FileProblem(
+            throw SSTableToolError(
                 "Cannot determine the table of the SSTables in \(found.path): there is no schema.cql, and the "
                     + "directory is not named KEYSPACE/TABLE-ID. Create the table and name it: nodetool import "
                     + "KEYSPACE TABLE DIRECTORY.")
         }
         let hasKeyspace: Bool
-        do { hasKeyspace = try target.hasKeyspace(keyspace) } catch { throw FileProblem("\(error)") }
+        do { hasKeyspace = try target.hasKeyspace(keyspace) } catch { throw SSTableToolError("\(error)") }
         guard hasKeyspace else {
-            throw FileProblem(
+            throw SSTableToolError(
                 "There is no keyspace \(keyspace). Create it first, with the replication that you need: CREATE "
                     + "KEYSPACE \(keyspace) WITH replication = {'class': 'NetworkTopologyStrategy', "
                     + "'replication_factor': 3};")
@@ -270,8 +270,8 @@ package struct TableImport: Sendable {
     private func read(
         _ file: TableFile, _ table: TableDefinition, _ found: FolderTable, _ take: (PartitionPiece) async throws -> Void
     ) async throws {
-        if case .own(let own) = file, own.statistics.tableID != table.id {
-            throw FileProblem(
+        if case .martlet(let own) = file, own.statistics.tableID != table.id {
+            throw SSTableToolError(
                 "\(file.path) belongs to table id \(own.statistics.tableID), but \(table.keyspace).\(table.name) has "
                     + "id \(table.id). Drop that table, or import the SSTables into another cluster.")
         }
@@ -279,7 +279,7 @@ package struct TableImport: Sendable {
             table, droppedAt: found.droppedAt, importedSeconds: nowSeconds)
         do {
             while let piece = try await source.next() {
-                if progress.isStopWanted() { throw CancellationError() }
+                if progress.isStopRequested() { throw CancellationError() }
                 progress.count(source.offset, source.byteCount)
                 try await take(piece)
             }

@@ -39,16 +39,16 @@ package struct YAMLReader {
     /// - Parameter text: UTF-8, with or without a byte order mark.
     /// - Returns: nil when there is nothing but comments.
     /// - Throws: also when text or a second document follows the first.
-    package static func read(_ text: [UInt8]) throws(YAMLFault) -> YAMLValue? {
+    package static func read(_ text: [UInt8]) throws(YAMLSyntaxError) -> YAMLValue? {
         let parser: UnsafeMutablePointer<yaml_parser_t> = .allocate(capacity: 1)
         defer { parser.deallocate() }
-        guard yaml_parser_initialize(parser) == 1 else { throw YAMLFault(line: 0, reason: "out of memory") }
+        guard yaml_parser_initialize(parser) == 1 else { throw YAMLSyntaxError(line: 0, reason: "out of memory") }
         defer { yaml_parser_delete(parser) }
-        let result: Result<YAMLValue?, YAMLFault> = text.withUnsafeBufferPointer { bytes in
+        let result: Result<YAMLValue?, YAMLSyntaxError> = text.withUnsafeBufferPointer { bytes in
             // No encoding is set: libyaml skips a byte order mark only when it detects the encoding itself.
             yaml_parser_set_input_string(parser, bytes.baseAddress, bytes.count)
             var reader = YAMLReader(parser: parser, source: text)
-            return Result { () throws(YAMLFault) in try reader.document() }
+            return Result { () throws(YAMLSyntaxError) in try reader.document() }
         }
         return try result.get()
     }
@@ -58,7 +58,7 @@ package struct YAMLReader {
         self.source = source
     }
 
-    private mutating func document() throws(YAMLFault) -> YAMLValue? {
+    private mutating func document() throws(YAMLSyntaxError) -> YAMLValue? {
         var anchor: String?
         let start: Start = try next(&anchor)
         if case .end = start { return nil }
@@ -69,16 +69,16 @@ package struct YAMLReader {
 
     /// Reads to the end of the text. libyaml ends a value at a line that is indented less than the first, and reports
     /// the error only with a later event.
-    private mutating func requireEnd() throws(YAMLFault) {
+    private mutating func requireEnd() throws(YAMLSyntaxError) {
         let firstLine: Int = uncheckedLine
         while !isAtEnd {
             var anchor: String?
             let start: Start
-            do throws(YAMLFault) {
+            do throws(YAMLSyntaxError) {
                 start = try next(&anchor)
             } catch {
                 throw YAMLTypo.first(in: source, lines: min(firstLine, error.line)...error.line)
-                    ?? YAMLFault(
+                    ?? YAMLSyntaxError(
                         line: error.line,
                         reason: "text follows the end of the document; check the indentation of the first key")
             }
@@ -86,12 +86,12 @@ package struct YAMLReader {
             case .end: continue
             // An empty document after `---` is harmless.
             case .scalar(let value) where value == .scalar("", isPlain: true): continue
-            default: throw YAMLFault(line: documentLine, reason: "a second document begins, but only one is allowed")
+            default: throw YAMLSyntaxError(line: documentLine, reason: "a second document begins, but only one is allowed")
             }
         }
     }
 
-    private mutating func part(_ start: Start, _ anchor: String?, depth: Int) throws(YAMLFault) -> Part {
+    private mutating func part(_ start: Start, _ anchor: String?, depth: Int) throws(YAMLSyntaxError) -> Part {
         guard depth <= Self.depthLimit else { throw fault("values are nested deeper than \(Self.depthLimit) levels") }
         var part: Part
         switch start {
@@ -110,7 +110,7 @@ package struct YAMLReader {
         return part
     }
 
-    private mutating func list(_ depth: Int) throws(YAMLFault) -> Part {
+    private mutating func list(_ depth: Int) throws(YAMLSyntaxError) -> Part {
         var values: [YAMLValue] = []
         var count = 1
         while let part = try inner(depth) {
@@ -121,7 +121,7 @@ package struct YAMLReader {
         return Part(value: .list(values), count: count)
     }
 
-    private mutating func mapping(_ depth: Int) throws(YAMLFault) -> Part {
+    private mutating func mapping(_ depth: Int) throws(YAMLSyntaxError) -> Part {
         var entries: [YAMLValue.Entry] = []
         var names: Set<String> = []
         var count = 1
@@ -139,7 +139,7 @@ package struct YAMLReader {
     }
 
     /// Reads the next value of a list or mapping. Returns nil at its end.
-    private mutating func inner(_ depth: Int) throws(YAMLFault) -> Part? {
+    private mutating func inner(_ depth: Int) throws(YAMLSyntaxError) -> Part? {
         var anchor: String?
         let start: Start = try next(&anchor)
         if case .end = start { return nil }
@@ -147,7 +147,7 @@ package struct YAMLReader {
     }
 
     /// Reads events up to the next one that begins or ends a value.
-    private mutating func next(_ anchor: inout String?) throws(YAMLFault) -> Start {
+    private mutating func next(_ anchor: inout String?) throws(YAMLSyntaxError) -> Start {
         while true {
             var event = yaml_event_t()
             guard yaml_parser_parse(parser, &event) == 1 else { throw parserFault() }
@@ -178,12 +178,12 @@ package struct YAMLReader {
         }
     }
 
-    private func parserFault() -> YAMLFault {
+    private func parserFault() -> YAMLSyntaxError {
         let problem: String = parser.pointee.problem.map { String(cString: $0) } ?? "it cannot be read"
         if parser.pointee.error == YAML_READER_ERROR {
             // These errors have an offset and no line.
             let before: ArraySlice<UInt8> = source.prefix(parser.pointee.problem_offset)
-            return YAMLFault(line: before.count { $0 == UInt8(ascii: "\n") } + 1, reason: problem)
+            return YAMLSyntaxError(line: before.count { $0 == UInt8(ascii: "\n") } + 1, reason: problem)
         }
         let last: Int = Int(clamping: parser.pointee.problem_mark.line) + 1
         // libyaml often notices a mistake some lines after it.
@@ -192,14 +192,14 @@ package struct YAMLReader {
         let first: Int = Int(clamping: parser.pointee.context_mark.line) + 1
         if !isInValue, let typo = YAMLTypo.first(in: source, lines: min(uncheckedLine, last)...last) { return typo }
         if problem.hasPrefix("mapping values") || problem.hasSuffix("expected key") {
-            return YAMLFault(
+            return YAMLSyntaxError(
                 line: last, reason: problem + "; check the indentation, and quote a value that contains a colon")
         }
         let isEarlier: Bool = !context.isEmpty && first < last
-        return YAMLFault(line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
+        return YAMLSyntaxError(line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
     }
 
-    private func fault(_ reason: String) -> YAMLFault { YAMLFault(line: line, reason: reason) }
+    private func fault(_ reason: String) -> YAMLSyntaxError { YAMLSyntaxError(line: line, reason: reason) }
 
     private static func text(_ anchor: UnsafeMutablePointer<yaml_char_t>?) -> String? {
         anchor.map { String(cString: $0) }

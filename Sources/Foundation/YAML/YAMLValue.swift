@@ -31,7 +31,7 @@ package indirect enum YAMLValue: Sendable, Equatable {
 }
 
 /// A YAML syntax error.
-package struct YAMLFault: Error, Sendable, Equatable, CustomStringConvertible {
+package struct YAMLSyntaxError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Starts at 1. 0 if the error has no position.
     package let line: Int
     package let reason: String

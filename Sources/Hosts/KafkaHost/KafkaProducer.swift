@@ -36,7 +36,7 @@ package final class KafkaProducer: @unchecked Sendable {
     private let client: UnsafeMutableRawPointer
     private let topic: UnsafeMutableRawPointer
     private let deliveries: Deliveries = Deliveries()
-    private let thread: BlockingThreads = BlockingThreads(limit: 1, purpose: .transfers)
+    private let thread: BlockingThreadPool = BlockingThreadPool(limit: 1, purpose: .transfers)
 
     package init(topic name: String, properties: [(name: String, value: String)]) throws(Failure) {
         guard let kafka = Self.library else {

@@ -7,11 +7,11 @@ import SystemHost
 /// However many passwords are queued, hashing uses at most one CPU per thread, which leaves the rest for serving
 /// requests.
 package final class SystemPasswordHashing: PasswordHashing {
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
 
     /// - Parameter threadCount: the number of hashes that are computed concurrently.
     package init(threadCount: Int = 1) {
-        self.threads = BlockingThreads(limit: threadCount, purpose: .patientWork)
+        self.threads = BlockingThreadPool(limit: threadCount, purpose: .lowPriorityWork)
     }
 
     package func hash(_ password: [UInt8], as setting: String) async -> String? {

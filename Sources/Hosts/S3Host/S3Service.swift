@@ -8,7 +8,7 @@ package struct S3Service: ObjectService {
     /// Far more than a node has transfers, so that an unreachable destination does not delay the others.
     private static let threadLimit: Int = 64
 
-    let threads: BlockingThreads = BlockingThreads(limit: S3Service.threadLimit, purpose: .transfers)
+    let threads: BlockingThreadPool = BlockingThreadPool(limit: S3Service.threadLimit, purpose: .transfers)
     let time: any TimeSource
     let entropy: any Entropy
     var loadLibrary: @Sendable () -> CurlLibrary? = { CurlLibrary.system }

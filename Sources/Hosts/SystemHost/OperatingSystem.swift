@@ -10,7 +10,7 @@ package final class OperatingSystem: Sendable {
     /// The host to pass to a node or a client.
     package let host: Host
     private let group: MultiThreadedEventLoopGroup
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
     private let disk: SystemDisk
 
     /// Starts the loops. Disk threads start on demand.
@@ -33,7 +33,7 @@ package final class OperatingSystem: Sendable {
             SystemLoop(index: index, eventLoop: eventLoop)
         }
         self.group = group
-        self.threads = BlockingThreads(limit: diskThreadCount)
+        self.threads = BlockingThreadPool(limit: diskThreadCount)
         self.disk = SystemDisk(threads: threads)
         let (time, entropy): (SystemTime, SystemEntropy) = (SystemTime(), SystemEntropy())
         self.host = Host(

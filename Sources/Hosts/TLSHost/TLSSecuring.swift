@@ -8,12 +8,12 @@ package import SystemHost
 /// Keys and certificates are passed as bytes. The only files that are read are those of the system trust store.
 package struct TLSSecuring: ChannelSecuring {
     /// The handshake timeout.
-    private let handshakeLimit: Duration
+    private let handshakeTimeout: Duration
     /// How long to wait for the peer's close_notify.
-    private static let farewellLimit: TimeAmount = .seconds(1)
+    private static let closeNotifyTimeout: TimeAmount = .seconds(1)
 
     package init(handshakeLimit: Duration = .seconds(10)) {
-        self.handshakeLimit = handshakeLimit
+        self.handshakeTimeout = handshakeLimit
     }
 
     package func make(
@@ -33,7 +33,7 @@ package struct TLSSecuring: ChannelSecuring {
         }
         return TLSSecurity(
             try TLSSecuring.context(configuration), side: .server(acceptsPlain: security.acceptsPlain),
-            handshakeLimit: handshakeLimit, endSeconds: identity.endSeconds, objection: security.objection)
+            handshakeLimit: handshakeTimeout, endSeconds: identity.endSeconds, objection: security.objection)
     }
 
     package func make(
@@ -57,7 +57,7 @@ package struct TLSSecuring: ChannelSecuring {
         }
         return TLSSecurity(
             try TLSSecuring.context(configuration), side: .client(hostName: security.hostName),
-            handshakeLimit: handshakeLimit, endSeconds: endSeconds)
+            handshakeLimit: handshakeTimeout, endSeconds: endSeconds)
     }
 
     private static func authorities(_ bytes: [UInt8]) throws(SecurityFault) -> [NIOSSLCertificate] {
@@ -68,13 +68,13 @@ package struct TLSSecuring: ChannelSecuring {
     private static func context(_ wanted: TLSConfiguration) throws(SecurityFault) -> NIOSSLContext {
         var configuration: TLSConfiguration = wanted
         configuration.minimumTLSVersion = .tlsv12
-        configuration.shutdownTimeout = farewellLimit
+        configuration.shutdownTimeout = closeNotifyTimeout
         do {
             return try NIOSSLContext(configuration: configuration)
         } catch NIOSSLError.failedToLoadPrivateKey {
             // The key has already been parsed, so the only remaining cause is that it does not match the certificate.
             throw .keyMismatch
-        } catch { throw .unusable(TLSWords.reason(error)) }
+        } catch { throw .unusable(TLSErrorText.reason(error)) }
     }
 }
 

@@ -7,7 +7,7 @@ import SystemHost
 
 /// A BoringSSL context with keys and certificates, shared by any number of channels.
 ///
-///     socket ── (FirstByte) ── NIOSSLHandler ── HandshakeWatch ── SystemConnection
+///     socket ── (TLSDetectionHandler) ── NIOSSLHandler ── HandshakeMonitor ── SystemConnection
 final class TLSSecurity: ChannelSecurity {
     enum Side: Sendable {
         /// `acceptsPlain`: whether a connection that does not start with a handshake is accepted as plaintext.
@@ -23,7 +23,7 @@ final class TLSSecurity: ChannelSecurity {
 
     private let contents: Mutex<Contents>
     private let side: Side
-    private let handshakeLimit: Duration
+    private let handshakeTimeout: Duration
 
     init(
         _ context: NIOSSLContext, side: Side, handshakeLimit: Duration, endSeconds: Int64?,
@@ -31,7 +31,7 @@ final class TLSSecurity: ChannelSecurity {
     ) {
         self.contents = Mutex(Contents(context: context, endSeconds: endSeconds, objection: objection))
         self.side = side
-        self.handshakeLimit = handshakeLimit
+        self.handshakeTimeout = handshakeLimit
     }
 
     var endSeconds: Int64? { contents.withLock { $0.endSeconds } }
@@ -46,9 +46,9 @@ final class TLSSecurity: ChannelSecurity {
         let pipeline: ChannelPipeline.SynchronousOperations = channel.pipeline.syncOperations
         let contents: Contents = self.contents.withLock { $0 }
         let context: NIOSSLContext = contents.context
-        var demands = PeerDemands(
+        var demands = PeerRequirements(
             isChecked: context.configuration.certificateVerification != .none, objection: contents.objection)
-        let limit: Duration = min(handshakeLimit, timeout ?? handshakeLimit)
+        let limit: Duration = min(handshakeTimeout, timeout ?? handshakeTimeout)
         switch side {
         case .client(let hostName):
             // An IP address is only checked against the certificate. A host name is also sent as SNI.
@@ -59,14 +59,14 @@ final class TLSSecurity: ChannelSecurity {
             } catch { throw NetworkError.insecure(.wrongHost(hostName ?? "")) }
             demands.hostName = hostName
             try pipeline.addHandler(handler)
-            try pipeline.addHandler(HandshakeWatch(handler, demands, limit: limit))
+            try pipeline.addHandler(HandshakeMonitor(handler, demands, limit: limit))
         case .server(acceptsPlain: false):
             let handler = NIOSSLServerHandler(context: context)
             try pipeline.addHandler(handler)
-            try pipeline.addHandler(HandshakeWatch(handler, demands, limit: limit))
+            try pipeline.addHandler(HandshakeMonitor(handler, demands, limit: limit))
         case .server(acceptsPlain: true):
-            let watch = HandshakeWatch(nil, demands, limit: limit)
-            try pipeline.addHandler(FirstByte(context, watch))
+            let watch = HandshakeMonitor(nil, demands, limit: limit)
+            try pipeline.addHandler(TLSDetectionHandler(context, watch))
             try pipeline.addHandler(watch)
         }
     }
@@ -77,15 +77,15 @@ final class TLSSecurity: ChannelSecurity {
 /// Detects TLS from the first byte of a connection. A handshake starts with 22, which is not a CQL protocol version.
 ///
 /// It is the first handler in the pipeline, and removes itself once that byte has arrived.
-private final class FirstByte: ChannelInboundHandler, RemovableChannelHandler {
+private final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
 
     private static let handshake: UInt8 = 22
 
     private let security: NIOSSLContext
-    private let watch: HandshakeWatch
+    private let watch: HandshakeMonitor
 
-    init(_ security: NIOSSLContext, _ watch: HandshakeWatch) {
+    init(_ security: NIOSSLContext, _ watch: HandshakeMonitor) {
         self.security = security
         self.watch = watch
     }
@@ -93,7 +93,7 @@ private final class FirstByte: ChannelInboundHandler, RemovableChannelHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let buffer: ByteBuffer = unwrapInboundIn(data)
         guard let first = buffer.getInteger(at: buffer.readerIndex, as: UInt8.self) else { return }
-        if first == FirstByte.handshake {
+        if first == TLSDetectionHandler.handshake {
             let handler = NIOSSLServerHandler(context: security)
             do {
                 try context.pipeline.syncOperations.addHandler(handler, position: .after(self))

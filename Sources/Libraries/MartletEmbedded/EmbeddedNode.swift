@@ -40,11 +40,11 @@ public final class EmbeddedNode: Sendable {
     /// Where other nodes connect; nil unless `internodePort` was set.
     public let internodeAddress: SocketAddress?
 
-    private let site: NodeSite
+    private let site: EmbeddedNodeResources
     private let contactPoint: SocketAddress
     private let state: Mutex<State> = Mutex(State())
 
-    private init(_ node: Node, _ site: NodeSite, _ options: EmbeddedNodeOptions) {
+    private init(_ node: Node, _ site: EmbeddedNodeResources, _ options: EmbeddedNodeOptions) {
         let client: SocketAddress = node.clientAddress
         self.directory = site.directory
         self.nativeAddress = options.nativePort == nil ? nil : client
@@ -86,11 +86,11 @@ public final class EmbeddedNode: Sendable {
     static func start(
         in directory: String?, options: EmbeddedNodeOptions, sockets: (any Network)?
     ) async throws -> EmbeddedNode {
-        var made: NodeSite?
+        var made: EmbeddedNodeResources?
         do {
             var configuration: NodeConfiguration = try options.configuration()
             let levels: LogLevels = try configuration.logLevels()
-            let site: NodeSite = try NodeSite(
+            let site: EmbeddedNodeResources = try EmbeddedNodeResources(
                 directory: directory, shardCount: configuration[.shards],
                 privateAddresses: options.privateAddresses, passwords: passwords, sockets: sockets)
             made = site
@@ -100,7 +100,7 @@ public final class EmbeddedNode: Sendable {
         } catch {
             await made?.close()
             if error is CancellationError { throw error }
-            throw EmbeddedNodeError(sentence(error))
+            throw EmbeddedNodeError(message(error))
         }
     }
 
@@ -147,7 +147,7 @@ public final class EmbeddedNode: Sendable {
         await site.close()
     }
 
-    private static func sentence(_ error: any Error) -> String {
+    private static func message(_ error: any Error) -> String {
         switch error {
         case DiskError.locked(let path):
             "The directory \(path) is in use by another node: stop that node, or choose another directory."
@@ -155,7 +155,7 @@ public final class EmbeddedNode: Sendable {
         case NetworkError.addressInUse(let address):
             "The address \(address) is in use: choose another nativePort, or 0 for a free one."
         case NetworkError.insecure(.unavailable): "An embedded node has no TLS: remove the encryption settings."
-        default: StartFailure.sentence(error)
+        default: StartFailure.message(error)
         }
     }
 }

@@ -5,9 +5,9 @@ import Primitives
 package enum CassandraFileError: Error, Equatable {
     case disk(DiskError)
     /// The file is corrupt at `offset`. `part` specifies what the offset refers to.
-    case damaged(path: String, offset: Int, part: Part, what: String)
+    case corrupt(path: String, offset: Int, part: Part, what: String)
     /// The file is intact but unsupported. `what` is a sentence that tells the user what to do.
-    case unreadable(path: String, what: String)
+    case unsupported(path: String, what: String)
     /// The file does not match the target table.
     case mismatch(path: String, what: String)
 
@@ -23,10 +23,10 @@ extension CassandraFileError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .disk(let error): "\(error)"
-        case .damaged(let path, let offset, .file, let what): "\(path) is corrupt at byte \(offset): \(what)."
-        case .damaged(let path, let offset, .contents, let what):
+        case .corrupt(let path, let offset, .file, let what): "\(path) is corrupt at byte \(offset): \(what)."
+        case .corrupt(let path, let offset, .contents, let what):
             "\(path) is corrupt at byte \(offset) of its decompressed contents: \(what)."
-        case .unreadable(let path, let what): "\(path) cannot be read: \(what)"
+        case .unsupported(let path, let what): "\(path) cannot be read: \(what)"
         case .mismatch(let path, let what): "\(path) does not match the table: \(what)"
         }
     }
@@ -37,13 +37,13 @@ extension CassandraFileError {
     init(_ error: DecodingError, path: String, from start: Int, _ part: Part) {
         switch error {
         case .truncated(let offset, let missing):
-            self = .damaged(path: path, offset: start + offset, part: part, what: "\(missing) bytes are missing")
+            self = .corrupt(path: path, offset: start + offset, part: part, what: "\(missing) bytes are missing")
         case .checksumMismatch(let offset, _, _):
-            self = .damaged(path: path, offset: start + offset, part: part, what: "the checksum does not match")
+            self = .corrupt(path: path, offset: start + offset, part: part, what: "the checksum does not match")
         case .invalid(let offset, let what):
-            self = .damaged(path: path, offset: start + offset, part: part, what: "there is \(what)")
+            self = .corrupt(path: path, offset: start + offset, part: part, what: "there is \(what)")
         case .newer(let what, let version, _):
-            self = .unreadable(path: path, what: "\(what) have the version \(version).")
+            self = .unsupported(path: path, what: "\(what) have the version \(version).")
         }
     }
 }

@@ -22,7 +22,7 @@ package struct CassandraFileName: Hashable, Sendable {
     }
 
     /// Returns the name of another component of the same SSTable.
-    package func other(_ component: String) -> String { "\(version)-\(id)-\(format)-\(component)" }
+    package func sibling(_ component: String) -> String { "\(version)-\(id)-\(format)-\(component)" }
 
     package var isData: Bool { component == CassandraFileName.data }
 
@@ -36,18 +36,18 @@ package struct CassandraFileName: Hashable, Sendable {
     }
 
     /// The encoding that the version implies, or nil for an unsupported version.
-    var form: CassandraForm? {
+    var encoding: CassandraFormat? {
         switch (version, format) {
-        case ("ma"..."me", "big"): CassandraForm(hasUnsignedSeconds: false, isCassandra3: true)
-        case ("na", "big"), ("nb", "big"): CassandraForm(hasUnsignedSeconds: false)
-        case ("oa", "big"), ("da", "bti"): CassandraForm(hasUnsignedSeconds: true)
+        case ("ma"..."me", "big"): CassandraFormat(hasUnsignedSeconds: false, isCassandra3: true)
+        case ("na", "big"), ("nb", "big"): CassandraFormat(hasUnsignedSeconds: false)
+        case ("oa", "big"), ("da", "bti"): CassandraFormat(hasUnsignedSeconds: true)
         default: nil
         }
     }
 }
 
 /// The differences between Cassandra's SSTable versions that matter to the reader.
-struct CassandraForm: Sendable {
+struct CassandraFormat: Sendable {
     /// Since `oa`, deletion times are unsigned, and a partition without a tombstone encodes that in one byte.
     let hasUnsignedSeconds: Bool
     /// `ma` to `me`. They differ from each other only in statistics that are not read here (`BigFormat` in Cassandra).

@@ -22,30 +22,30 @@ package struct CassandraSSTable: Sendable {
     package init(_ path: String, disk: any Disk) async throws(CassandraFileError) {
         let folder: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         if CassandraFileName.isLegacyData(String(path.dropFirst(folder.count))) {
-            throw .unreadable(
+            throw .unsupported(
                 path: path, what: "its format is that of Cassandra 2.1 or earlier. " + CassandraSSTable.upgradeAdvice)
         }
         guard let name = CassandraFileName(String(path.dropFirst(folder.count))), name.isData else {
-            throw .unreadable(path: path, what: "its name is not that of a data file, such as nb-1-big-Data.db.")
+            throw .unsupported(path: path, what: "its name is not that of a data file, such as nb-1-big-Data.db.")
         }
-        guard let form = name.form else {
+        guard let form = name.encoding else {
             let way: String =
                 name.version > (name.format == "bti" ? "da" : "oa")
                 ? "The format is too new: have Cassandra write the older format (storage_compatibility_mode)."
                 : name.format == "big" && name.version < "ma"
                     ? CassandraSSTable.upgradeAdvice : "Export this table with COPY TO instead."
-            throw .unreadable(
+            throw .unsupported(
                 path: path,
                 what:
                     "its format is \(name.version)-\(name.format), and only the formats of Cassandra 3.0 to 5.0 are supported. "
                     + way)
         }
-        let statisticsPath: String = folder + name.other("Statistics.db")
+        let statisticsPath: String = folder + name.sibling("Statistics.db")
         guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: statisticsPath) }) != nil else {
-            throw .unreadable(
+            throw .unsupported(
                 path: path, what: "\(statisticsPath), which describes its columns, is missing. Copy it too.")
         }
-        let bytes: [UInt8] = try await CassandraSSTable.whole(statisticsPath, disk)
+        let bytes: [UInt8] = try await CassandraSSTable.readFile(statisticsPath, disk)
         do throws(DecodingError) {
             (self.statistics, self.header) = try StatisticsFile.parse(bytes, form)
         } catch { throw CassandraFileError(error, path: statisticsPath, from: 0, .file) }
@@ -56,10 +56,10 @@ package struct CassandraSSTable: Sendable {
         self.header = try await UserTypeProbe.header(of: self)
     }
 
-    private static func whole(_ path: String, _ disk: any Disk) async throws(CassandraFileError) -> [UInt8] {
+    private static func readFile(_ path: String, _ disk: any Disk) async throws(CassandraFileError) -> [UInt8] {
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
         guard file.byteCount <= largestStatisticsByteCount else {
-            throw .unreadable(path: path, what: "it has \(file.byteCount) bytes, far more than Cassandra writes.")
+            throw .unsupported(path: path, what: "it has \(file.byteCount) bytes, far more than Cassandra writes.")
         }
         let bytes: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(file.byteCount, at: 0) }
         await file.close()
@@ -73,19 +73,19 @@ package struct CassandraSSTable: Sendable {
 
     func reader(_ header: SerializationHeader) async throws(CassandraFileError) -> CassandraReader {
         let blocks = try await DataBlocks(
-            path: path, disk: disk, version: header.form, isCompressed: statistics.compressionRatio >= 0
-        ) { folder + name.other($0) }
+            path: path, disk: disk, version: header.format, isCompressed: statistics.compressionRatio >= 0
+        ) { folder + name.sibling($0) }
         return CassandraReader(blocks, ItemDecoder(header: header), partitionCount: statistics.partitionCount)
     }
 
     /// Verifies the data file against the checksum in `Digest.crc32`. Does nothing if that file is missing.
     package func checkDigest() async throws(CassandraFileError) {
-        let digestPath: String = folder + name.other("Digest.crc32")
+        let digestPath: String = folder + name.sibling("Digest.crc32")
         let (disk, path) = (disk, path)
         guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: digestPath) }) != nil else { return }
-        let text = String(decoding: try await CassandraSSTable.whole(digestPath, disk), as: UTF8.self)
+        let text = String(decoding: try await CassandraSSTable.readFile(digestPath, disk), as: UTF8.self)
         guard let stored = UInt32(text.filter { !$0.isWhitespace }) else {
-            throw .damaged(path: digestPath, offset: 0, part: .file, what: "there is no number")
+            throw .corrupt(path: digestPath, offset: 0, part: .file, what: "there is no number")
         }
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
         var computed: UInt32 = 0
@@ -99,7 +99,7 @@ package struct CassandraSSTable: Sendable {
         }
         await file.close()
         guard stored == computed else {
-            throw .damaged(
+            throw .corrupt(
                 path: path, offset: 0, part: .file,
                 what: "the checksum of the whole file is not the one in Digest.crc32")
         }
@@ -151,16 +151,16 @@ package final class CassandraReader {
                     return nil
                 }
             } catch {
-                guard case .truncated(_, let wanted) = error else { throw damage(error) }
+                guard case .truncated(_, let wanted) = error else { throw corruptionError(error) }
                 missing = max(1, wanted)
                 let left: Int = byteCount - windowStart - window.count
-                guard missing <= min(left, CassandraReader.largestItemByteCount) else { throw damage(error) }
+                guard missing <= min(left, CassandraReader.largestItemByteCount) else { throw corruptionError(error) }
             }
             try await load(missing)
         }
     }
 
-    private func damage(_ error: DecodingError) -> CassandraFileError {
+    private func corruptionError(_ error: DecodingError) -> CassandraFileError {
         CassandraFileError(error, path: blocks.path, from: offset, .contents)
     }
 
@@ -185,7 +185,7 @@ package final class CassandraReader {
         let wanted: Int = window.count + byteCount
         while window.count < wanted {
             guard let block = try await blocks.next() else {
-                throw .damaged(
+                throw .corrupt(
                     path: blocks.path, offset: windowStart + window.count, part: .contents,
                     what: "unexpected end of file")
             }

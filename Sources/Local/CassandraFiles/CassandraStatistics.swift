@@ -19,7 +19,7 @@ package struct CassandraStatistics: Sendable, Equatable {
 
     private static let largestHistogram = 1_000_000
 
-    init(_ reader: inout ByteReader, _ form: CassandraForm) throws(DecodingError) {
+    init(_ reader: inout ByteReader, _ form: CassandraFormat) throws(DecodingError) {
         self.partitionCount = try CassandraStatistics.skipHistogram(&reader)
         _ = try CassandraStatistics.skipHistogram(&reader)
         try reader.skip(12)  // the commit log position
@@ -70,7 +70,7 @@ enum StatisticsFile {
     private static let largestCount = 64
 
     static func parse(
-        _ bytes: [UInt8], _ form: CassandraForm
+        _ bytes: [UInt8], _ form: CassandraFormat
     ) throws(DecodingError) -> (CassandraStatistics, SerializationHeader) {
         var reader = ByteReader(bytes.span.bytes)
         let count = Int(try reader.readInt32())

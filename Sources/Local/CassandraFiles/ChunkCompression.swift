@@ -33,7 +33,7 @@ enum ChunkCompression: String, Sendable {
             let count: Int = ZSTD_decompress(target.baseAddress, target.count, source.baseAddress, source.count)
             return ZSTD_isError(count) == 0 && count == target.count
         case .snappy:
-            guard let (byteCount, start) = Snappy.announcedLength(source), byteCount == target.count else {
+            guard let (byteCount, start) = Snappy.declaredLength(source), byteCount == target.count else {
                 return false
             }
             return Snappy.decompress(source, from: start, into: target)
@@ -73,7 +73,7 @@ struct ChunkIndex: Sendable {
     private static let largestChunkByteCount = 256 << 20
 
     /// - Throws: `.truncated` if more of the file is needed.
-    init(_ bytes: RawSpan, _ form: CassandraForm, unknown: inout String?) throws(DecodingError) {
+    init(_ bytes: RawSpan, _ form: CassandraFormat, unknown: inout String?) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let name: String = try ChunkIndex.text(&reader)
         for _ in 0..<max(0, try reader.readInt32()) {

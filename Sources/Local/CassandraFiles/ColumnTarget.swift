@@ -5,16 +5,16 @@ import Primitives
 struct ColumnTarget: Sendable {
     enum Kind: Sendable {
         /// A single cell, whose value may contain sets or maps.
-        case value(ComparableForm)
+        case value(ByteComparableEncoding)
         case counter
-        case list(ComparableForm)
-        case set(ComparableForm)
-        case map(key: ComparableForm, value: ComparableForm)
+        case list(ByteComparableEncoding)
+        case set(ByteComparableEncoding)
+        case map(key: ByteComparableEncoding, value: ByteComparableEncoding)
         case fields
         /// A placeholder column of a compact table. Writing or deleting its cell writes or deletes the row.
         case row
         /// A dropped column.
-        case nothing
+        case dropped
     }
 
     let id: UInt16
@@ -34,11 +34,11 @@ struct ColumnTarget: Sendable {
         let kind: Kind =
             switch column.type {
             case .counter: .counter
-            case .list(let element, true): .list(ComparableForm(element))
-            case .set(let element, true): .set(ComparableForm(element))
-            case .map(let key, let value, true): .map(key: ComparableForm(key), value: ComparableForm(value))
+            case .list(let element, true): .list(ByteComparableEncoding(element))
+            case .set(let element, true): .set(ByteComparableEncoding(element))
+            case .map(let key, let value, true): .map(key: ByteComparableEncoding(key), value: ByteComparableEncoding(value))
             case .userDefined(_, true): .fields
-            default: .value(ComparableForm(column.type))
+            default: .value(ByteComparableEncoding(column.type))
             }
         self.init(id: column.id, kind, droppedAt: droppedAt)
     }
@@ -46,23 +46,23 @@ struct ColumnTarget: Sendable {
     /// Converts a collection element's path and value to Martlet's encoding.
     func element(_ path: RawSpan, _ value: RawSpan) throws(InvalidValue) -> (path: [UInt8], value: [UInt8]?) {
         switch kind {
-        case .list(let form): (try ColumnTarget.listPath(path), try ColumnTarget.normal(value, form))
+        case .list(let form): (try ColumnTarget.listPath(path), try ColumnTarget.normalized(value, form))
         case .set(let form):
             // The path does not preserve the scale of decimals, so the value stores it.
             (try ColumnTarget.comparable(path, form), form.hasDecimals ? [UInt8](copying: path) : nil)
-        case .map(let key, let form): (try ColumnTarget.comparable(path, key), try ColumnTarget.normal(value, form))
+        case .map(let key, let form): (try ColumnTarget.comparable(path, key), try ColumnTarget.normalized(value, form))
         default: ([UInt8](copying: path), nil)
         }
     }
 
     /// Returns the value with its sets and maps sorted, or nil if they already are.
-    static func normal(_ value: RawSpan, _ form: ComparableForm) throws(InvalidValue) -> [UInt8]? {
+    static func normalized(_ value: RawSpan, _ form: ByteComparableEncoding) throws(InvalidValue) -> [UInt8]? {
         form.hasUnorderedParts && !form.isNormal(value) ? try form.normal(value) : nil
     }
 
-    static func comparable(_ element: RawSpan, _ form: ComparableForm) throws(InvalidValue) -> [UInt8] {
+    static func comparable(_ element: RawSpan, _ form: ByteComparableEncoding) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: element.byteCount + 16)
-        if let ordered = try normal(element, form) {
+        if let ordered = try normalized(element, form) {
             try ComparableEncoder.append(ordered.span.bytes, form: form, descending: false, to: &writer)
         } else {
             try ComparableEncoder.append(element, form: form, descending: false, to: &writer)

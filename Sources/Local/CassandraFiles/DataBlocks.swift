@@ -16,7 +16,7 @@ final class DataBlocks {
     private let file: any DiskFile
     private let form: Form
     /// The chunk offsets of a compressed file, or the block checksums of an uncompressed one.
-    private var numbers: NumberPages?
+    private var numbers: PagedIntegerArray?
     private var index = 0
 
     /// The read size for an uncompressed file without `CRC.db`.
@@ -27,7 +27,7 @@ final class DataBlocks {
     ///   - isCompressed: whether the statistics mark the SSTable as compressed.
     ///   - sibling: returns the path of another component of the SSTable.
     init(
-        path: String, disk: any Disk, version: CassandraForm, isCompressed: Bool, sibling: (String) -> String
+        path: String, disk: any Disk, version: CassandraFormat, isCompressed: Bool, sibling: (String) -> String
     ) async throws(CassandraFileError) {
         self.path = path
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
@@ -42,12 +42,12 @@ final class DataBlocks {
             let info: ChunkIndex = try await DataBlocks.info(offsets, infoPath, version)
             self.form = .compressed(info)
             self.contentByteCount = info.contentByteCount
-            self.numbers = NumberPages(offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
+            self.numbers = PagedIntegerArray(offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
             return
         }
         guard !isCompressed else {
             await file.close()
-            throw .unreadable(
+            throw .unsupported(
                 path: path, what: "\(infoPath), which holds its chunk offsets, is missing. Copy it too.")
         }
         self.contentByteCount = file.byteCount
@@ -56,16 +56,16 @@ final class DataBlocks {
             return
         }
         let sums: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(sumsPath, .read) }
-        let head = NumberPages(sums, sumsPath, from: 0, width: 4, count: 1)
+        let head = PagedIntegerArray(sums, sumsPath, from: 0, width: 4, count: 1)
         let blockByteCount = Int(try await head.number(0))
         guard (1...DataBlocks.largestBlockByteCount).contains(blockByteCount) else {
-            throw .damaged(path: sumsPath, offset: 0, part: .file, what: "the block size is missing")
+            throw .corrupt(path: sumsPath, offset: 0, part: .file, what: "the block size is missing")
         }
         self.form = .plain(blockByteCount: blockByteCount, isChecked: true)
-        self.numbers = NumberPages(sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
+        self.numbers = PagedIntegerArray(sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
     }
 
-    private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraForm)
+    private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraFormat)
         async throws(CassandraFileError) -> ChunkIndex
     {
         // The header is a few hundred bytes. The chunk offsets after it are read on demand.
@@ -80,7 +80,7 @@ final class DataBlocks {
             return info
         } catch {
             if let unknown {
-                throw .unreadable(
+                throw .unsupported(
                     path: path,
                     what:
                         "it uses the unsupported compressor \(unknown). Rewrite the table with LZ4Compressor in Cassandra."
@@ -101,7 +101,7 @@ final class DataBlocks {
             let wanted: Int = min(blockByteCount, contentByteCount - start)
             let bytes: [UInt8] = try await read(wanted, at: start)
             if isChecked, let numbers, try await numbers.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
-                throw .damaged(
+                throw .corrupt(
                     path: path, offset: start, part: .file,
                     what: "the checksum of \(wanted) bytes is not the one in CRC.db")
             }
@@ -115,12 +115,12 @@ final class DataBlocks {
         let end: UInt64 =
             index + 1 < info.offsetCount ? try await numbers.number(index + 1) : UInt64(file.byteCount)
         guard start <= end, end <= UInt64(file.byteCount), end - start >= 4 else {
-            throw .damaged(
+            throw .corrupt(
                 path: path, offset: Int(clamping: start), part: .file, what: "a chunk is truncated")
         }
         // Incompressible data grows only slightly.
         guard end - start <= UInt64(info.chunkByteCount) * 2 + 1_024 else {
-            throw .damaged(
+            throw .corrupt(
                 path: path, offset: Int(start), part: .file,
                 what: "a chunk has an invalid length of \(end - start) bytes")
         }
@@ -129,13 +129,13 @@ final class DataBlocks {
         let body: RawSpan = stored.span.bytes.extracting(0..<byteCount)
         let checksum: UInt32 = stored[byteCount...].reduce(0) { $0 << 8 | UInt32($1) }
         guard Checksum.crc32(body) == checksum else {
-            throw .damaged(
+            throw .corrupt(
                 path: path, offset: Int(start), part: .file,
                 what: "the checksum of a chunk of \(byteCount) bytes is wrong")
         }
         let wanted: Int = min(info.chunkByteCount, info.contentByteCount - index * info.chunkByteCount)
         if byteCount >= info.largestCompressedByteCount {
-            guard byteCount >= wanted else { throw unsound(start) }
+            guard byteCount >= wanted else { throw decompressionError(start) }
             return Array(stored[..<wanted])
         }
         var isSound = false
@@ -145,19 +145,19 @@ final class DataBlocks {
             }
             count = isSound ? wanted : 0
         }
-        guard isSound else { throw unsound(start) }
+        guard isSound else { throw decompressionError(start) }
         return bytes
     }
 
-    private func unsound(_ start: UInt64) -> CassandraFileError {
-        .damaged(path: path, offset: Int(start), part: .file, what: "a chunk cannot be decompressed")
+    private func decompressionError(_ start: UInt64) -> CassandraFileError {
+        .corrupt(path: path, offset: Int(start), part: .file, what: "a chunk cannot be decompressed")
     }
 
     private func read(_ count: Int, at offset: Int) async throws(CassandraFileError) -> [UInt8] {
         let file: any DiskFile = file
         let bytes: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(count, at: offset) }
         guard bytes.count == count else {
-            throw .damaged(
+            throw .corrupt(
                 path: path, offset: offset + bytes.count, part: .file, what: "\(count - bytes.count) bytes are missing")
         }
         return bytes
@@ -170,7 +170,7 @@ final class DataBlocks {
 }
 
 /// An array of big-endian integers in a file, read one page at a time.
-final class NumberPages {
+final class PagedIntegerArray {
     private let file: any DiskFile
     private let path: String
     private let start: Int
@@ -192,11 +192,11 @@ final class NumberPages {
     func number(_ index: Int) async throws(CassandraFileError) -> UInt64 {
         if index < first || (index - first + 1) * width > page.count {
             let (file, offset) = (file, start + index * width)
-            let wanted: Int = min(NumberPages.pageCount, count - index) * width
+            let wanted: Int = min(PagedIntegerArray.pageCount, count - index) * width
             page = try await onDisk { () throws(DiskError) in try await file.read(wanted, at: offset) }
             first = index
             guard page.count >= width else {
-                throw .damaged(path: path, offset: offset, part: .file, what: "unexpected end of file")
+                throw .corrupt(path: path, offset: offset, part: .file, what: "unexpected end of file")
             }
         }
         let place: Int = (index - first) * width

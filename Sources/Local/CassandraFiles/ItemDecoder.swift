@@ -11,7 +11,7 @@ import Primitives
 /// because clients may use any timestamp.
 struct ItemDecoder: Sendable {
     let header: SerializationHeader
-    private var form: CassandraForm { header.form }
+    private var format: CassandraFormat { header.format }
     private let allStatics: [Int]
     private let allRegulars: [Int]
 
@@ -23,7 +23,7 @@ struct ItemDecoder: Sendable {
         static let deletion: UInt8 = 0x10
         static let allColumns: UInt8 = 0x20
         static let columnDeletion: UInt8 = 0x40
-        static let more: UInt8 = 0x80
+        static let extended: UInt8 = 0x80
         // Extended flags.
         static let isStatic: UInt8 = 0x01
         /// A shadowable deletion of a materialized view row. It is read like any other deletion.
@@ -59,10 +59,10 @@ struct ItemDecoder: Sendable {
     private func partition(_ reader: inout ByteReader) throws(DecodingError) -> CassandraItem {
         let key: [UInt8] = try reader.readArray(Int(try reader.readUInt16()))
         let start: Int = reader.offset
-        guard form.hasUnsignedSeconds else {
+        guard format.hasUnsignedSeconds else {
             let seconds: UInt32 = try reader.readUInt32()
             let timestamp: Int64 = try reader.readInt64()
-            return .partition(key: key, deletion: deletion(timestamp, form.seconds(seconds)))
+            return .partition(key: key, deletion: deletion(timestamp, format.seconds(seconds)))
         }
         // A single byte means no deletion. Otherwise the timestamp follows, whose sign bit is never set.
         let first: UInt8 = try reader.readUInt8()
@@ -72,7 +72,7 @@ struct ItemDecoder: Sendable {
         }
         var timestamp = UInt64(first)
         for _ in 0..<7 { timestamp = timestamp << 8 | UInt64(try reader.readUInt8()) }
-        let seconds: Int64 = form.seconds(try reader.readUInt32())
+        let seconds: Int64 = format.seconds(try reader.readUInt32())
         return .partition(key: key, deletion: deletion(Int64(bitPattern: timestamp), seconds))
     }
 
@@ -87,7 +87,7 @@ struct ItemDecoder: Sendable {
             guard flags == Flag.marker else { throw .invalid(offset: start, what: "unknown flags of a range") }
             return .marker(try marker(&reader))
         }
-        let more: UInt8 = flags & Flag.more == 0 ? 0 : try reader.readUInt8()
+        let more: UInt8 = flags & Flag.extended == 0 ? 0 : try reader.readUInt8()
         guard more & ~(Flag.isStatic | Flag.shadowable) == 0 else {
             throw .invalid(offset: start, what: "unknown flags of a row")
         }
@@ -104,12 +104,12 @@ struct ItemDecoder: Sendable {
             guard bodyReader.isAtEnd else {
                 throw .invalid(offset: bodyReader.offset, what: "something after the last column of a row")
             }
-        } catch { throw ItemDecoder.inside(error, bodyStart) }
+        } catch { throw ItemDecoder.errorInBody(error, bodyStart) }
         return .row(row)
     }
 
     /// Converts an error within a complete body. Truncation there is corruption, so reading more would not help.
-    private static func inside(_ error: DecodingError, _ start: Int) -> DecodingError {
+    private static func errorInBody(_ error: DecodingError, _ start: Int) -> DecodingError {
         if case .truncated(let offset, _) = error {
             return .invalid(offset: start + offset, what: "a length that leads out of its row")
         }
@@ -124,7 +124,7 @@ struct ItemDecoder: Sendable {
 
     private func seconds(_ reader: inout ByteReader) throws(DecodingError) -> Int64 {
         let sum: Int64 = header.minimumSeconds &+ Int64(bitPattern: try reader.readUnsignedVint())
-        return form.seconds(UInt32(truncatingIfNeeded: sum))
+        return format.seconds(UInt32(truncatingIfNeeded: sum))
     }
 
     private func ttl(_ reader: inout ByteReader) throws(DecodingError) -> UInt32 {
@@ -187,7 +187,7 @@ struct ItemDecoder: Sendable {
             if ends { marker.ending = try deletion(&bodyReader) }
             if begins { marker.beginning = try deletion(&bodyReader) }
             guard bodyReader.isAtEnd else { throw .invalid(offset: bodyReader.offset, what: "something after a range") }
-        } catch { throw ItemDecoder.inside(error, bodyStart) }
+        } catch { throw ItemDecoder.errorInBody(error, bodyStart) }
         return marker
     }
 
@@ -209,7 +209,7 @@ struct ItemDecoder: Sendable {
         let present: [Int] =
             flags & Flag.allColumns != 0
             ? (row.isStatic ? allStatics : allRegulars) : try subset(&reader, of: columns.count)
-        if form.isCassandra3, flags & Flag.columnDeletion != 0,
+        if format.isCassandra3, flags & Flag.columnDeletion != 0,
             !present.contains(where: { columns[$0].type.isMultiCell })
         {
             throw .invalid(offset: reader.offset, what: "a collection tombstone in a row without collections")
@@ -287,7 +287,7 @@ struct ItemDecoder: Sendable {
         }
         if hasPath { cell.path = try run(&reader, nil) }
         if flags & CellFlag.empty == 0 { cell.value = try run(&reader, column.valueByteCount) }
-        if form.isCassandra3, case .userDefined = column.type {
+        if format.isCassandra3, case .userDefined = column.type {
             // The path of a field is its position as an i16, and an empty value is always flagged.
             guard cell.path?.count ?? 2 == 2, cell.value.isEmpty == (flags & CellFlag.empty != 0) else {
                 throw .invalid(offset: start, what: "an invalid cell of a user-defined type")

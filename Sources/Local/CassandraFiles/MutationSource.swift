@@ -33,7 +33,7 @@ package final class MutationSource: PieceSource {
         self.reader = try await table.reader()
         self.translation = translation
         self.timestamps =
-            table.header.form.hasStatisticsChecksums
+            table.header.format.hasStatisticsChecksums
             ? nil : (table.statistics.minimumTimestamp, table.statistics.maximumTimestamp)
         self.isImport = importedSeconds != nil
         self.writer = PieceWriter(table: translation.table.id, importedSeconds: importedSeconds)
@@ -50,12 +50,12 @@ package final class MutationSource: PieceSource {
             let start: Int = reader.offset
             guard let item = try await reader.next() else { return nil }
             do {
-                if let piece = try take(item) { return piece }
+                if let piece = try apply(item) { return piece }
             } catch let error as UnsupportedContents {
-                throw .unreadable(path: path, what: "it has \(error.what). \(error.advice)")
+                throw .unsupported(path: path, what: "it has \(error.what). \(error.advice)")
             } catch {
                 let what: String = (error as? InvalidValue)?.message ?? "\(error)"
-                throw .damaged(path: path, offset: start, part: .contents, what: "there is \(what)")
+                throw .corrupt(path: path, offset: start, part: .contents, what: "there is \(what)")
             }
         }
     }
@@ -73,7 +73,7 @@ package final class MutationSource: PieceSource {
             "a range tombstone on \(column.name), a composite type, whose order differs from Cassandra's")
     }
 
-    private func take(_ item: CassandraItem) throws -> PartitionPiece? {
+    private func apply(_ item: CassandraItem) throws -> PartitionPiece? {
         switch item {
         case .partition(let key, let deletion): writer.begin(key: try translation.partitionKey(key), deletion)
         case .row(let row): try add(row)
@@ -82,7 +82,7 @@ package final class MutationSource: PieceSource {
             guard open == nil else { throw InvalidValue("a range tombstone without an end") }
             return writer.end()
         }
-        return writer.full()
+        return writer.takePieceIfFull()
     }
 
     private func add(_ row: CassandraRow) throws {

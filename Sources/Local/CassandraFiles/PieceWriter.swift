@@ -26,7 +26,7 @@ package struct PieceCounts: Sendable, Equatable {
 
 /// Splits the partitions of an SSTable into mutations, each of which exceeds a size limit by at most about one row.
 ///
-///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each call, `full` may return a piece
+///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each call, `takePieceIfFull` may return a piece
 package struct PieceWriter: ~Copyable {
     private let table: UUID
     private let byteLimit: Int
@@ -56,7 +56,7 @@ package struct PieceWriter: ~Copyable {
         beginPiece()
         counts.partitions = 1
         guard !deletion.isNone else { return }
-        let renewed: Deletion = renewed(deletion)
+        let renewed: Deletion = restartingGrace(deletion)
         mutation?.partitionDeletion(renewed, to: &writer)
         counts.tombstones += 1
         hasContents = true
@@ -77,7 +77,7 @@ package struct PieceWriter: ~Copyable {
         counts.staticRows += 1
         let isOld: Bool = try count(body)
         guard let start = mutation?.beginStaticRow(&writer) else { return }
-        if isOld { try writeRenewed(body) } else { writer.write(body) }
+        if isOld { try writeRestartingGrace(body) } else { writer.write(body) }
         mutation?.endBody(start, &writer)
     }
 
@@ -87,12 +87,12 @@ package struct PieceWriter: ~Copyable {
         counts.rows += 1
         let isOld: Bool = try count(body)
         guard let start = mutation?.beginRow(clustering: clustering, to: &writer) else { return }
-        if isOld { try writeRenewed(body) } else { writer.write(body) }
+        if isOld { try writeRestartingGrace(body) } else { writer.write(body) }
         mutation?.endBody(start, &writer)
     }
 
     package mutating func range(_ range: RangeDeletion) {
-        ranges.append(RangeDeletion(start: range.start, end: range.end, deletion: renewed(range.deletion)))
+        ranges.append(RangeDeletion(start: range.start, end: range.end, deletion: restartingGrace(range.deletion)))
         rangeByteCount += 64 + range.start.count + range.end.count
         counts.tombstones += 1
         hasContents = true
@@ -111,16 +111,16 @@ package struct PieceWriter: ~Copyable {
         return earliest < graceStart
     }
 
-    private func renewed(_ deletion: Deletion) -> Deletion {
+    private func restartingGrace(_ deletion: Deletion) -> Deletion {
         Deletion(timestamp: deletion.timestamp, localSeconds: max(deletion.localSeconds, graceStart))
     }
 
-    private mutating func writeRenewed(_ body: RawSpan) throws(DecodingError) {
+    private mutating func writeRestartingGrace(_ body: RawSpan) throws(DecodingError) {
         var reader = try RowReader(body)
         var marker: RowMarker? = reader.marker
         if let seconds = marker?.expiresSeconds { marker?.expiresSeconds = max(seconds, graceStart) }
         var row = RowWriter(
-            marker: marker, baseTimestamp: reader.baseTimestamp, deletion: renewed(reader.deletion), to: &writer)
+            marker: marker, baseTimestamp: reader.baseTimestamp, deletion: restartingGrace(reader.deletion), to: &writer)
         while var cell = try reader.next() {
             cell.seconds = max(cell.seconds, graceStart)
             row.copy(cell, from: body, to: &writer)
@@ -129,7 +129,7 @@ package struct PieceWriter: ~Copyable {
     }
 
     /// Returns a piece if the size limit is reached. The partition then continues in a new piece.
-    package mutating func full() -> PartitionPiece? {
+    package mutating func takePieceIfFull() -> PartitionPiece? {
         guard writer.count + rangeByteCount >= byteLimit else { return nil }
         let piece: PartitionPiece? = end()
         beginPiece()

@@ -33,10 +33,10 @@ struct RowAssembly {
             value: [])
         let value: RawSpan = row.bytes.span.bytes.extracting(cell.value)
         switch target.kind {
-        case .nothing: return
+        case .dropped: return
         case .row: return addRowCell(cell)
         case .value(let form):
-            piece.value = try ColumnTarget.normal(value, form) ?? [UInt8](copying: value)
+            piece.value = try ColumnTarget.normalized(value, form) ?? [UInt8](copying: value)
         case .counter:
             if cell.kind == .live {
                 let counter = try CassandraCounter(value)
@@ -78,7 +78,7 @@ struct RowAssembly {
     }
 
     /// Preserves the original decimals of a row's clustering key, because the encoded key loses their scale.
-    mutating func keepDecimals(of clustering: [[UInt8]?], _ forms: [ComparableForm]) {
+    mutating func keepDecimals(of clustering: [[UInt8]?], _ forms: [ByteComparableEncoding]) {
         guard forms.contains(where: \.hasDecimals) else { return }
         // The hidden cell must live as long as any part of the row.
         var latest: Int64? = marker?.timestamp

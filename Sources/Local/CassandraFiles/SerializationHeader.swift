@@ -24,7 +24,7 @@ package struct SerializationHeader: Sendable {
         let valueByteCount: Int?
     }
 
-    let form: CassandraForm
+    let format: CassandraFormat
     /// The positions of clustering columns of `DateType`, which sorts times before 1970 after all others.
     private(set) var unsignedTimePositions: [Int] = []
     let minimumTimestamp: Int64
@@ -39,8 +39,8 @@ package struct SerializationHeader: Sendable {
     /// 2015-09-22, the epoch of the header's own values (`EncodingStats` in Cassandra).
     private static let epochSeconds: Int64 = 1_442_880_000
 
-    init(_ reader: inout ByteReader, _ form: CassandraForm) throws(DecodingError) {
-        self.form = form
+    init(_ reader: inout ByteReader, _ form: CassandraFormat) throws(DecodingError) {
+        self.format = form
         let epochMicroseconds: Int64 = SerializationHeader.epochSeconds * 1_000_000
         self.minimumTimestamp = epochMicroseconds &+ Int64(bitPattern: try reader.readUnsignedVint())
         let seconds = Int32(truncatingIfNeeded: try reader.readUnsignedVint())

@@ -6,8 +6,8 @@ package import Primitives
 /// It is a pure value, created once per SSTable and table.
 package struct TableTranslation: Sendable {
     package let table: TableDefinition
-    private let keyForms: [ComparableForm]
-    private let clusteringForms: [(form: ComparableForm, isDescending: Bool)]
+    private let keyForms: [ByteComparableEncoding]
+    private let clusteringForms: [(form: ByteComparableEncoding, isDescending: Bool)]
     private let statics: [ColumnTarget]
     private let regulars: [ColumnTarget]
     /// Compact tables without clustering columns store their single row as static columns.
@@ -29,10 +29,10 @@ package struct TableTranslation: Sendable {
         _ table: TableDefinition, from header: SerializationHeader, droppedAt: [String: Int64] = [:]
     ) throws(InvalidValue) {
         self.table = table
-        self.keyForms = table.partitionKey.map { ComparableForm($0.type) }
-        self.clusteringForms = table.clustering.map { (ComparableForm($0.type), $0.isDescending) }
+        self.keyForms = table.partitionKey.map { ByteComparableEncoding($0.type) }
+        self.clusteringForms = table.clustering.map { (ByteComparableEncoding($0.type), $0.isDescending) }
         self.unsignedTimePositions = header.unsignedTimePositions
-        self.isCassandra3 = header.form.isCassandra3
+        self.isCassandra3 = header.format.isCassandra3
         guard !header.regulars.contains(where: { $0.name.isEmpty && $0.type.isCollection }) else {
             throw InvalidValue("it has Thrift super columns. Export this table with COPY TO instead.")
         }
@@ -54,7 +54,7 @@ package struct TableTranslation: Sendable {
             _ columns: [SerializationHeader.Column], _ own: [ColumnDefinition]
         ) throws(InvalidValue) -> [ColumnTarget] {
             try columns.map { column throws(InvalidValue) in
-                try TableTranslation.target(of: column, among: own, table, header.form, droppedAt: dropped[column.name])
+                try TableTranslation.target(of: column, among: own, table, header.format, droppedAt: dropped[column.name])
             }
         }
         self.statics = try targets(header.statics, isStaticRowTheRow ? table.regulars : table.statics)
@@ -65,11 +65,11 @@ package struct TableTranslation: Sendable {
 
     private static func target(
         of column: SerializationHeader.Column, among own: [ColumnDefinition], _ table: TableDefinition,
-        _ form: CassandraForm, droppedAt: Int64?
+        _ form: CassandraFormat, droppedAt: Int64?
     ) throws(InvalidValue) -> ColumnTarget {
-        if column.isUnused { return ColumnTarget(.nothing) }
+        if column.isUnused { return ColumnTarget(.dropped) }
         if let match = own.first(where: { $0.name == column.name }) {
-            if match.type.canTake(column.type) || form.isCassandra3 && match.type.canBeAltered(from: column.type) {
+            if match.type.isCompatible(column.type) || form.isCassandra3 && match.type.canBeAltered(from: column.type) {
                 return ColumnTarget(match, droppedAt: droppedAt ?? .min)
             }
             guard droppedAt != nil else {
@@ -84,7 +84,7 @@ package struct TableTranslation: Sendable {
             return ColumnTarget(hidden, droppedAt: .min)
         }
         if let droppedAt {
-            var target = ColumnTarget(.nothing, droppedAt: droppedAt)
+            var target = ColumnTarget(.dropped, droppedAt: droppedAt)
             if (table.statics + table.regulars).contains(where: { $0.name == column.name }),
                 table.droppedColumns.contains(where: { $0.name == column.name })
             {
@@ -103,7 +103,7 @@ package struct TableTranslation: Sendable {
         _ table: TableDefinition, _ header: SerializationHeader, _ hasHiddenClustering: Bool
     ) throws(InvalidValue) {
         let key: [CQLType] = table.partitionKey.map(\.type)
-        guard key.count == header.partitionKey.count, zip(key, header.partitionKey).allSatisfy({ $0.canTake($1) })
+        guard key.count == header.partitionKey.count, zip(key, header.partitionKey).allSatisfy({ $0.isCompatible($1) })
         else {
             throw InvalidValue(
                 "its partition key is (\(names(header.partitionKey))), and that of \(table.name) is (\(names(key))).")
@@ -112,7 +112,7 @@ package struct TableTranslation: Sendable {
         let fits: Bool =
             table.clustering.count == header.clustering.count
             && zip(table.clustering, header.clustering).allSatisfy {
-                $0.type.canTake($1.type) && $0.isDescending == $1.isDescending
+                $0.type.isCompatible($1.type) && $0.isDescending == $1.isDescending
             }
         guard fits else {
             func described(_ columns: [(CQLType, Bool)]) -> String {
@@ -133,13 +133,13 @@ package struct TableTranslation: Sendable {
     /// Returns the partition key with its sets and maps sorted, as Martlet's lookups expect.
     package func partitionKey(_ key: [UInt8]) throws(InvalidValue) -> [UInt8] {
         guard keyForms.contains(where: \.hasUnorderedParts) else { return key }
-        if keyForms.count == 1 { return try ColumnTarget.normal(key.span.bytes, keyForms[0]) ?? key }
+        if keyForms.count == 1 { return try ColumnTarget.normalized(key.span.bytes, keyForms[0]) ?? key }
         guard let parts = try? PartitionKey.components(of: key.span.bytes, count: keyForms.count) else {
             throw InvalidValue("a partition key that is invalid for the table")
         }
         var writer = ByteWriter(capacity: key.count)
         for (part, form) in zip(parts, keyForms) {
-            let own: [UInt8] = try ColumnTarget.normal(part.span.bytes, form) ?? part
+            let own: [UInt8] = try ColumnTarget.normalized(part.span.bytes, form) ?? part
             PartitionKey.appendComponent(own.span.bytes, to: &writer)
         }
         return writer.array()
@@ -166,7 +166,7 @@ package struct TableTranslation: Sendable {
                 }
                 continue
             }
-            let own: [UInt8] = try ColumnTarget.normal(value.span.bytes, column.form) ?? value
+            let own: [UInt8] = try ColumnTarget.normalized(value.span.bytes, column.form) ?? value
             try ComparableEncoder.append(
                 own.span.bytes, form: column.form, descending: column.isDescending, to: &writer)
         }
@@ -271,7 +271,7 @@ extension CQLType {
     }
 
     /// Whether the values of `other` are valid for this type, with the same bytes and the same order.
-    package func canTake(_ other: CQLType) -> Bool {
+    package func isCompatible(_ other: CQLType) -> Bool {
         switch (self, other) {
         case (.text, .ascii), (.blob, .text), (.blob, .ascii), (.timestamp, .bigint), (.bigint, .timestamp): true
         case (.custom, .custom), (.blob, .custom): self == other || self == .blob
@@ -279,10 +279,10 @@ extension CQLType {
         case (.userDefined, .userDefined), (.tuple, .tuple), (.tuple, .userDefined):
             // Types can only gain fields.
             isMultiCell == other.isMultiCell && parts.count >= other.parts.count
-                && zip(parts, other.parts).allSatisfy { $0.frozen.canTake($1.frozen) }
+                && zip(parts, other.parts).allSatisfy { $0.frozen.isCompatible($1.frozen) }
         default:
             kind == other.kind && isMultiCell == other.isMultiCell && parts.count == other.parts.count
-                && zip(parts, other.parts).allSatisfy { $0.canTake($1) }
+                && zip(parts, other.parts).allSatisfy { $0.isCompatible($1) }
         }
     }
 }

@@ -10,7 +10,7 @@ enum UserTypeProbe {
     /// The header that describes the file's rows.
     static func header(of table: CassandraSSTable) async throws(CassandraFileError) -> SerializationHeader {
         let written: SerializationHeader = table.header
-        guard written.form.isCassandra3, (written.statics + written.regulars).contains(where: \.isUnfrozenUserType)
+        guard written.format.isCassandra3, (written.statics + written.regulars).contains(where: \.isUnfrozenUserType)
         else {
             return written
         }
@@ -43,7 +43,7 @@ enum UserTypeProbe {
                 if row.cells.contains(where: { columns[$0.column] != others[$0.column] }) { isAmbiguous = true }
             case (_, .success(nil)):
                 guard isAmbiguous else { return written.header.changingUnfrozenUserTypes { $0.isUnused = true } }
-                throw .unreadable(
+                throw .unsupported(
                     path: path,
                     what: "it does not show whether its user-defined types are frozen. "
                         + "Export this table with COPY TO instead.")
@@ -57,7 +57,7 @@ enum UserTypeProbe {
         _ reader: CassandraReader
     ) async throws(CassandraFileError) -> Result<CassandraItem?, CassandraFileError> {
         do throws(CassandraFileError) { return .success(try await reader.next()) } catch {
-            guard case .damaged(_, _, .contents, _) = error else { throw error }
+            guard case .corrupt(_, _, .contents, _) = error else { throw error }
             return .failure(error)
         }
     }

@@ -91,16 +91,16 @@ package final class AdminPort: NodeManagement {
         }
     }
 
-    package func take(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?) {
-        roles?.take(authenticator)
+    package func attach(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?) {
+        roles?.attach(authenticator)
         roles?.refuseWhileStale(catchUp)
     }
 
     package var liveSettings: @Sendable () -> [String: String] {
-        { [settings = administration.settings] in settings.now.shown }
+        { [settings = administration.settings] in settings.current.shown }
     }
 
-    package var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] {
+    package var liveRows: @Sendable (_ table: String) async throws -> [NodeStateTables.Row] {
         { [views = administration.views] table in try await views.viewRows(table) }
     }
 
@@ -120,12 +120,12 @@ package final class AdminPort: NodeManagement {
         administration.snapshots.watchSnapshots(host)
     }
 
-    package func stops() {
-        administration.stops()
+    package func nodeWillStop() {
+        administration.nodeWillStop()
     }
 
     package func close() async {
-        administration.stops()
+        administration.nodeWillStop()
         await server?.stop()
         await probes?.stop()
     }

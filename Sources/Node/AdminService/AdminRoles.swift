@@ -12,14 +12,14 @@ import Synchronization
 /// ALL MBEANS` permits changes.
 package final class AdminRoles: Sendable {
     /// Nil until the node has found its cluster.
-    private let held = Mutex<Authenticator?>(nil)
+    private let currentAuthenticator = Mutex<Authenticator?>(nil)
 
     /// Waits for newer metadata that the node knows to exist, and returns why if it does not arrive.
     private let catchUp = Hook<@Sendable () async -> StaleMetadata?>()
 
     package init() {}
 
-    package func take(_ authenticator: Authenticator) { held.withLock { $0 = authenticator } }
+    package func attach(_ authenticator: Authenticator) { currentAuthenticator.withLock { $0 = authenticator } }
 
     /// Rejects requests while the node may be missing changes to roles and permissions.
     func refuseWhileStale(_ catchUp: @escaping @Sendable () async -> StaleMetadata?) {
@@ -29,12 +29,12 @@ package final class AdminRoles: Sendable {
     /// The role that a caller's certificate is bound to. It takes precedence over a username.
     func certifiedRole(of caller: AdminCaller) -> String? {
         guard let certificate = caller.certificate else { return nil }
-        return held.withLock { $0 }?.role(of: certificate)
+        return currentAuthenticator.withLock { $0 }?.role(of: certificate)
     }
 
     /// Returns the rejection of a request, or nil if it is allowed. Sets the role of an authenticated caller.
-    func refusal(of request: HTTPRequest, from caller: inout AdminCaller, changes: Bool) async -> AdminAnswer? {
-        guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
+    func refusal(of request: HTTPRequest, from caller: inout AdminCaller, changes: Bool) async -> AdminResponse? {
+        guard let authenticator = currentAuthenticator.withLock({ $0 }), let address = caller.address else {
             return .failure(status: 503, reason: "The node is starting and has not loaded the cluster's roles yet.")
         }
         if let staleness = await catchUp.function?(), staleness.affectsAccess {
@@ -59,12 +59,12 @@ package final class AdminRoles: Sendable {
             if case .overloaded = error { return .failure(status: 503, reason: error.message + ".") }
             return .failure(status: 401, reason: error.message + ".")
         }
-        guard let actor = authenticator.actor(role) else {
+        guard let actor = authenticator.principal(role) else {
             return .failure(status: 401, reason: "The role \(role) no longer exists.")
         }
         caller.role = role
         // Without an authorizer, only superusers are allowed.
-        let permissions: PermissionSet = actor.isChecked || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
+        let permissions: PermissionSet = actor.enforcesPermissions || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
         let isAllowed: Bool =
             changes ? permissions.contains(.execute) : !permissions.isDisjoint(with: [.select, .describe, .execute])
         if isAllowed { return nil }

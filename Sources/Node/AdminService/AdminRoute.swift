@@ -15,11 +15,11 @@ package struct AdminRoute: Sendable {
 
     package let method: Method
     package let path: String
-    let answer: @Sendable (HTTPRequest, AdminCaller) async throws(AdminFailure) -> AdminAnswer
+    let answer: @Sendable (HTTPRequest, AdminCaller) async throws(AdminFailure) -> AdminResponse
 
     package init(
         _ method: Method, _ path: String,
-        _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> AdminAnswer
+        _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> AdminResponse
     ) {
         self.method = method
         self.path = path
@@ -29,7 +29,7 @@ package struct AdminRoute: Sendable {
     /// Creates a route whose response depends on the caller.
     init(
         _ method: Method, _ path: String,
-        forCaller answer: @escaping @Sendable (HTTPRequest, AdminCaller) async throws(AdminFailure) -> AdminAnswer
+        forCaller answer: @escaping @Sendable (HTTPRequest, AdminCaller) async throws(AdminFailure) -> AdminResponse
     ) {
         self.method = method
         self.path = path
@@ -68,14 +68,14 @@ package struct AdminRoute: Sendable {
     ) -> AdminRoute {
         AdminRoute(.post, path) { (request) throws(AdminFailure) in
             let operation: Operation = try await begin(request)
-            if request.parameter("wait") == "false" { return .json(await operation.present().json) }
+            if request.parameter("wait") == "false" { return .json(await operation.currentReport().json) }
             return .operation(operation)
         }
     }
 }
 
 /// The response to an admin request.
-package enum AdminAnswer: Sendable {
+package enum AdminResponse: Sendable {
     case json(JSONValue)
     case text([UInt8], contentType: String)
     /// The HTML page of the dashboard.
@@ -125,7 +125,7 @@ extension HTTPRequest {
 }
 
 /// Runs `body`, and converts any error to an `AdminFailure`.
-func carryOut<Value: Sendable>(
+func withAdminFailure<Value: Sendable>(
     _ body: () async throws -> Value
 ) async throws(AdminFailure) -> Value {
     do {
@@ -133,7 +133,7 @@ func carryOut<Value: Sendable>(
     } catch let failure as AdminFailure {
         throw failure
     } catch {
-        throw .unavailable(StorageFailure.words(error))
+        throw .unavailable(StorageFailure.message(error))
     }
 }
 

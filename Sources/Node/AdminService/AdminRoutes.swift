@@ -17,7 +17,7 @@ package struct AdminRoutes: Sendable {
     private let isForProbesOnly: Bool
 
     package init(_ node: any NodeAdministration, access: AdminAccess? = nil, roles: AdminRoles? = nil) {
-        self.init(node, AdminRoutes.standard(node) + node.routes, access: access, roles: roles, isForProbesOnly: false)
+        self.init(node, AdminRoutes.commonRoutes(node) + node.routes, access: access, roles: roles, isForProbesOnly: false)
     }
 
     private init(
@@ -36,12 +36,12 @@ package struct AdminRoutes: Sendable {
     /// The read-only routes of the unauthenticated probe port, for monitors, load balancers and orchestrators.
     package static func probes(_ node: any NodeAdministration) -> AdminRoutes {
         let paths: Set<String> = ["/health", "/ready", "/stop", "/metrics"]
-        let known: [AdminRoute] = (standard(node) + node.routes).filter { $0.method == .get && paths.contains($0.path) }
+        let known: [AdminRoute] = (commonRoutes(node) + node.routes).filter { $0.method == .get && paths.contains($0.path) }
         return AdminRoutes(node, known, access: nil, isForProbesOnly: true)
     }
 
     /// Handles a request: GET reads and POST changes. An unknown path or method changes nothing.
-    package func answer(_ request: HTTPRequest, from caller: AdminCaller = AdminCaller()) async -> AdminAnswer {
+    package func answer(_ request: HTTPRequest, from caller: AdminCaller = AdminCaller()) async -> AdminResponse {
         // Prevents cross-site request forgery: a page from another origin could otherwise act with its visitor's
         // permissions.
         if let origin = request.header("origin"), !AdminRoutes.isOwn(origin, of: request) {
@@ -58,7 +58,7 @@ package struct AdminRoutes: Sendable {
         let named: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
         if let access, !AdminRoutes.open.contains(request.path), !access.admits(request) {
             let isAsked: Bool = request.header("authorization") == nil
-            if !isAsked { node.auditor?.hasRefused(named, from: caller.address) }
+            if !isAsked { node.auditor?.didRejectLogin(named, from: caller.address) }
             return .failure(
                 status: 401,
                 reason: isAsked ? "A username and a password are required." : "The username or password is incorrect.")
@@ -68,9 +68,9 @@ package struct AdminRoutes: Sendable {
             let refusal = await roles.refusal(of: request, from: &caller, changes: request.method == "POST")
         {
             let user: String? = roles.certifiedRole(of: caller) ?? named
-            if case .failure(403, _) = refusal { node.auditor?.hasForbidden(request, by: user, from: caller.address) }
+            if case .failure(403, _) = refusal { node.auditor?.didForbid(request, by: user, from: caller.address) }
             if case .failure(401, _) = refusal, user != nil || request.header("authorization") != nil {
-                node.auditor?.hasRefused(user, from: caller.address)
+                node.auditor?.didRejectLogin(user, from: caller.address)
             }
             return refusal
         }
@@ -89,7 +89,7 @@ package struct AdminRoutes: Sendable {
             case .invalid(let reason): return .failure(status: 400, reason: reason)
             case .unavailable(let reason): return .failure(status: 503, reason: reason)
             case .forbidden(let reason):
-                node.auditor?.hasForbidden(request, by: caller.role, from: caller.address)
+                node.auditor?.didForbid(request, by: caller.role, from: caller.address)
                 return .failure(status: 403, reason: reason)
             }
         }
@@ -113,7 +113,7 @@ package struct AdminRoutes: Sendable {
     }
 
     /// Builds the HTTP response. Returns nil for a streamed answer.
-    package func response(_ answer: AdminAnswer, to request: HTTPRequest) -> HTTPResponse? {
+    package func response(_ answer: AdminResponse, to request: HTTPRequest) -> HTTPResponse? {
         switch answer {
         case .json(let json): return HTTPResponse(status: 200, body: Array((json.compactText + "\n").utf8))
         case .text(let bytes, let type): return HTTPResponse(status: 200, contentType: type, body: bytes)
@@ -145,7 +145,7 @@ package struct AdminRoutes: Sendable {
     }
 
     /// The routes that every node provides.
-    private static func standard(_ node: any NodeAdministration) -> [AdminRoute] {
+    private static func commonRoutes(_ node: any NodeAdministration) -> [AdminRoute] {
         [
             // Any response shows that the process is alive.
             .get("/health") { _ throws(AdminFailure) in .record(["alive": .boolean(true)]) },

@@ -12,20 +12,20 @@ package final class AdminServer: Sendable {
     package struct Limits: Sendable {
         package var connections = 64
         /// How long a connection may take to send a request, or stay idle between requests.
-        package var patience: Duration = .seconds(30)
+        package var requestTimeout: Duration = .seconds(30)
 
         package init() {}
     }
 
     private let listener: any Listener
-    private let door: AdminDoor
+    private let registry: AdminConnectionRegistry
     private let loop: any Loop
 
     package var address: SocketAddress { listener.address }
 
-    private init(listener: any Listener, door: AdminDoor, loop: any Loop) {
+    private init(listener: any Listener, door: AdminConnectionRegistry, loop: any Loop) {
         self.listener = listener
-        self.door = door
+        self.registry = door
         self.loop = loop
     }
 
@@ -44,7 +44,7 @@ package final class AdminServer: Sendable {
         limits: Limits = Limits(), on host: Host
     ) async throws(NetworkError) -> AdminServer {
         let loop: any Loop = host.loops[0]
-        let door = AdminDoor(routes: routes, limits: limits, background: host.background, time: host.time)
+        let door = AdminConnectionRegistry(routes: routes, limits: limits, background: host.background, time: host.time)
         let listener: any Listener = try await host.network.listen(at: address, on: [loop], security: security) {
             AdminConnection(door: door, loop: $0)
         }
@@ -54,7 +54,7 @@ package final class AdminServer: Sendable {
     /// Stops listening and closes all connections.
     package func stop() async {
         await listener.close()
-        let (loop, door) = (self.loop, self.door)
+        let (loop, door) = (self.loop, self.registry)
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             loop.execute {
                 door.closeAll()
@@ -82,7 +82,7 @@ package struct AdminCaller: Equatable, Sendable {
 /// The state shared by the connections of an admin port.
 ///
 /// `Sendable` is unchecked because `connections` changes only on the loop.
-final class AdminDoor: @unchecked Sendable {
+final class AdminConnectionRegistry: @unchecked Sendable {
     let routes: AdminRoutes
     let limits: AdminServer.Limits
     let background: any Background
@@ -125,7 +125,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         case ended
     }
 
-    private let door: AdminDoor
+    private let registry: AdminConnectionRegistry
     private let loop: any Loop
     private let parser = HTTPRequestParser()
     private var state = State.reading
@@ -133,14 +133,14 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     private var timer: (any LoopTimer)?
     private var hasInputEnded = false
 
-    init(door: AdminDoor, loop: any Loop) {
-        self.door = door
+    init(door: AdminConnectionRegistry, loop: any Loop) {
+        self.registry = door
         self.loop = loop
     }
 
     func opened(_ connection: any Connection) {
         self.connection = connection
-        guard door.enter(self) else {
+        guard registry.enter(self) else {
             return send(AdminRoutes.failure(503, "Too many connections."), isLast: true)
         }
         startTimer()
@@ -183,7 +183,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         state = .ended
         timer?.cancel()
         connection = nil
-        door.leave(self)
+        registry.leave(self)
     }
 
     func end() {
@@ -198,10 +198,10 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         timer?.cancel()
         connection?.pauseReading()
         let caller = AdminCaller(address: connection?.remoteAddress, certificate: connection?.peerCertificate)
-        door.background.run("admin request", on: loop) { [self] in
-            let answer: AdminAnswer = await door.routes.answer(request, from: caller)
+        registry.background.run("admin request", on: loop) { [self] in
+            let answer: AdminResponse = await registry.routes.answer(request, from: caller)
             if case .operation(let operation) = answer { return await follow(operation) }
-            guard let response = door.routes.response(answer, to: request) else { return }
+            guard let response = registry.routes.response(answer, to: request) else { return }
             loop.execute { [self] in finish(request, response) }
         }
     }
@@ -222,7 +222,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         var pause: Duration = .milliseconds(2)
         var silent: Duration = .zero
         while state == .answering {
-            let report: OperationReport = await operation.present()
+            let report: OperationReport = await operation.currentReport()
             let isLast: Bool = report.state != .running
             if isLast || silent >= AdminConnection.lineInterval {
                 silent = .zero
@@ -231,7 +231,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
             }
             if isLast { return }
             do throws(CancellationError) {
-                try await door.time.sleep(for: pause)
+                try await registry.time.sleep(for: pause)
             } catch { return }
             silent += pause
             pause = min(pause * 2, AdminConnection.lineInterval)
@@ -272,7 +272,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     }
 
     private func startTimer() {
-        timer = loop.schedule(after: door.limits.patience) { [weak self] in
+        timer = loop.schedule(after: registry.limits.requestTimeout) { [weak self] in
             guard let self, state == .reading else { return }
             send(AdminRoutes.failure(408, "Timed out waiting for the request."), isLast: true)
         }

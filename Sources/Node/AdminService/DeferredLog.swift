@@ -13,7 +13,7 @@ final class DeferredLog: Sendable {
 
     var current: NodeLog { started.withLock { $0 } ?? silent }
 
-    func take(_ logs: NodeLog) {
+    func attach(_ logs: NodeLog) {
         started.withLock { $0 = logs }
     }
 }

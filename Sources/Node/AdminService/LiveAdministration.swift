@@ -68,7 +68,7 @@ final class LiveAdministration: NodeAdministration {
             snapshots.routes, tableRoutes.routes, statistics.routes, hints.routes, repairs.routes, membership.routes,
             audit.routes,
             OperationRoutes(operations: operations).routes,
-            FileRoutes(lifecycle, time: time, operations: operations).routes,
+            SSTableRoutes(lifecycle, time: time, operations: operations).routes,
             ImportRoutes(lifecycle, operations: operations, draining: draining).routes,
             MaterializedViewRoutes(lifecycle, operations: operations).routes,
             BackupRoutes(lifecycle, time: time, operations: operations).routes,
@@ -92,18 +92,18 @@ final class LiveAdministration: NodeAdministration {
 
     /// Called once all of the node's components exist.
     func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
-        self.logs.take(logs)
+        self.logs.attach(logs)
         parts.engine.describeTables { [weak log = parts.metadata] in
             if $0.isChangeLog { return "-- These SSTables belong to a change log, and cannot be imported." }
             return ViewStatementText.snapshot(of: $0, in: log?.current?.schema)
         }
-        parts.engine.setSnapshotPace(linksPerSecond: settings.now[.snapshotLinksPerSecond])
-        try await parts.engine.setBackups(settings.now[.incrementalBackups])
+        parts.engine.setSnapshotThrottle(linksPerSecond: settings.current[.snapshotLinksPerSecond])
+        try await parts.engine.setBackups(settings.current[.incrementalBackups])
         try await CompactionHistory.record(of: parts)
         lifecycle.started(parts)
     }
 
-    func stops() {
-        lifecycle.stops()
+    func nodeWillStop() {
+        lifecycle.nodeWillStop()
     }
 }

@@ -70,7 +70,7 @@ package protocol AdminAuditing: Sendable {
     /// Called before each request that changes something.
     func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
     /// Called when authentication fails.
-    func hasRefused(_ user: String?, from address: SocketAddress?)
+    func didRejectLogin(_ user: String?, from address: SocketAddress?)
     /// Called when an authenticated user lacks the permission for a request.
-    func hasForbidden(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
+    func didForbid(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
 }

@@ -5,21 +5,21 @@ import Synchronization
 
 /// Holds the parts of a node while it runs, and releases them when it stops.
 final class NodeLifecycle: Sendable {
-    fileprivate enum Life {
+    fileprivate enum LifecycleState {
         case starting
         case running(Node.Parts)
         case stopping
     }
 
-    private let life = Mutex(Life.starting)
+    private let life = Mutex(LifecycleState.starting)
 
-    fileprivate var now: Life { life.withLock { $0 } }
+    fileprivate var now: LifecycleState { life.withLock { $0 } }
 
     func started(_ parts: Node.Parts) {
         life.withLock { $0 = .running(parts) }
     }
 
-    func stops() {
+    func nodeWillStop() {
         life.withLock { $0 = .stopping }
     }
 }

@@ -11,7 +11,7 @@ import Synchronization
 /// It is started with `Operations.begin`. The task reports progress with `note`, or provides a callback with `measure`.
 /// It runs whether or not any client follows it.
 package final class Operation: Sendable {
-    private struct Life {
+    private struct OperationState {
         var state: OperationReport.State = .running
         var done = 0
         var total = 0
@@ -20,7 +20,7 @@ package final class Operation: Sendable {
         var reason: String?
         var result: JSONValue = .null
         var endedAt: UInt64?
-        var isStopWanted = false
+        var isStopRequested = false
         var measure: (@Sendable () async -> (done: Int, total: Int)?)?
         var stop: (@Sendable () async throws -> Void)?
     }
@@ -30,7 +30,7 @@ package final class Operation: Sendable {
     private let time: any TimeSource
     private let startedMilliseconds: Int64
     private let startedAt: UInt64
-    private let life = Mutex(Life())
+    private let life = Mutex(OperationState())
 
     init(_ name: String, id: UUID, time: any TimeSource) {
         self.id = id
@@ -66,7 +66,7 @@ package final class Operation: Sendable {
     }
 
     /// Whether a stop was requested. The task checks this between steps.
-    package var isStopWanted: Bool { life.withLock(\.isStopWanted) }
+    package var isStopRequested: Bool { life.withLock(\.isStopRequested) }
 
     func end(_ state: OperationReport.State, reason: String? = nil, result: JSONValue = .null) {
         life.withLock { life in
@@ -90,14 +90,14 @@ package final class Operation: Sendable {
     /// - Throws: the reason why it cannot be stopped.
     func stop() async throws {
         let stop = life.withLock { life in
-            life.isStopWanted = true
+            life.isStopRequested = true
             return life.stop
         }
         try await stop?()
     }
 
     /// Refreshes the progress and returns a report.
-    func present() async -> OperationReport {
+    func currentReport() async -> OperationReport {
         let measure = life.withLock { $0.measure }
         if let found = await measure?() {
             life.withLock { life in
@@ -110,7 +110,7 @@ package final class Operation: Sendable {
     }
 
     var report: OperationReport {
-        let life: Life = life.withLock { $0 }
+        let life: OperationState = life.withLock { $0 }
         let end: UInt64 = life.endedAt ?? time.monotonicNanoseconds
         return OperationReport(
             id: id.description, name: name, state: life.state, done: life.done, total: life.total, unit: life.unit,
@@ -155,8 +155,8 @@ package final class Operations: Sendable {
             } catch let failure as AdminFailure {
                 operation.end(.failed, reason: failure.reason)
             } catch {
-                let reason: String = StorageFailure.words(error)
-                operation.end(operation.isStopWanted ? .stopped : .failed, reason: reason)
+                let reason: String = StorageFailure.message(error)
+                operation.end(operation.isStopRequested ? .stopped : .failed, reason: reason)
             }
         }
         return operation

@@ -57,7 +57,7 @@ extension PartsSource {
     }
 
     private func namedTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
-        let schema: Schema = LiveSchema.whole(try current().metadata.schema)
+        let schema: Schema = LiveSchema.withLocalKeyspaces(try current().metadata.schema)
         var chosen: [TableDefinition] = []
         for name in request.parameters("tables") {
             let parts: [Substring] = name.split(separator: ".", maxSplits: 1)
@@ -85,6 +85,6 @@ extension PartsSource {
         guard let keyspace = request.parameter("keyspace"), let name = request.parameter("table") else {
             throw .invalid("The parameters keyspace and table are required.")
         }
-        return try StoredTables.table(keyspace, name, LiveSchema.whole(try current().metadata.schema))
+        return try StoredTables.table(keyspace, name, LiveSchema.withLocalKeyspaces(try current().metadata.schema))
     }
 }

@@ -10,7 +10,7 @@ package enum AdminClientError: Error, Equatable, Sendable {
     /// The node failed TLS verification, or does not support TLS.
     case insecure(host: String, port: UInt16, SecurityFault)
     /// The server closed the connection without a response, as a TLS port does with plaintext clients.
-    case mute(host: String, port: UInt16)
+    case noResponse(host: String, port: UInt16)
     /// The server is not the admin port of a node.
     case notAdmin(host: String, port: UInt16, reason: String)
     /// The node requires credentials, or has rejected them.
@@ -29,7 +29,7 @@ extension AdminClientError: CustomStringConvertible {
         case .refused(let host, let port):
             "Failed to connect to \(host):\(port): connection refused; is the node running, and is that its admin port?"
         case .timedOut(let host, let port): "The node at \(host):\(port) is not responding."
-        case .mute(let host, let port): "The node at \(host):\(port) closed the connection without a response."
+        case .noResponse(let host, let port): "The node at \(host):\(port) closed the connection without a response."
         case .insecure(let host, let port, let fault): "No connection to \(host):\(port): \(fault)."
         case .notAdmin(let host, let port, let reason):
             "\(host):\(port) is not a node's admin port. \(reason)"
@@ -81,7 +81,7 @@ package struct AdminClient: Sendable {
     package func get<Answer: Report>(
         _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Answer.Type
     ) async throws(AdminClientError) -> Answer {
-        let json: JSONValue = try await ask("GET", path, query)
+        let json: JSONValue = try await requestJSON("GET", path, query)
         do throws(MalformedReport) {
             return try Answer(json: json)
         } catch {
@@ -90,7 +90,7 @@ package struct AdminClient: Sendable {
     }
 
     /// Returns a client for the same node with another timeout, for slow requests.
-    package func patient(for timeout: Duration) -> AdminClient {
+    package func withTimeout(for timeout: Duration) -> AdminClient {
         AdminClient(name, port: port, timeout: timeout, credentials: credentials, security: security, host: host)
     }
 
@@ -98,7 +98,7 @@ package struct AdminClient: Sendable {
     package func post(
         _ path: String, _ query: [HTTPRequest.Parameter] = []
     ) async throws(AdminClientError) -> JSONValue {
-        try await ask("POST", path, query)
+        try await requestJSON("POST", path, query)
     }
 
     /// Runs a long operation on the node.
@@ -114,11 +114,11 @@ package struct AdminClient: Sendable {
         isEnough: @escaping @Sendable (OperationReport) -> Bool = { _ in false }
     ) async throws(AdminClientError) -> OperationReport {
         let last = LastReport()
-        let outcome: AdminConversation.Outcome = try await converse(
+        let outcome: AdminExchange.Outcome = try await exchange(
             request("POST", path, query), patience: .seconds(30)
         ) {
             guard let report = try? OperationReport(json: $0) else { return true }
-            last.take(report)
+            last.update(report)
             hear(report)
             return !isEnough(report)
         }
@@ -127,7 +127,7 @@ package struct AdminClient: Sendable {
             throw .failed(
                 "The connection closed before the operation finished; 'nodetool operations' shows its progress.")
         }
-        let json: JSONValue = try answer(outcome)
+        let json: JSONValue = try decodeResponse(outcome)
         guard let report = try? OperationReport(json: json) else {
             throw .notAdmin(host: name, port: port, reason: "The response is not an operation.")
         }
@@ -138,7 +138,7 @@ package struct AdminClient: Sendable {
     /// ends.
     private final class LastReport: @unchecked Sendable {
         private(set) var report: OperationReport?
-        func take(_ report: OperationReport) { self.report = report }
+        func update(_ report: OperationReport) { self.report = report }
     }
 
     private func addresses() async throws(AdminClientError) -> [SocketAddress] {
@@ -157,10 +157,10 @@ package struct AdminClient: Sendable {
         return HTTPRequest(method: method, path: path, query: query, headers: headers, keepsConnection: false)
     }
 
-    private func ask(
+    private func requestJSON(
         _ method: String, _ path: String, _ query: [HTTPRequest.Parameter]
     ) async throws(AdminClientError) -> JSONValue {
-        try answer(try await converse(request(method, path, query), patience: timeout, hear: nil))
+        try decodeResponse(try await exchange(request(method, path, query), patience: timeout, hear: nil))
     }
 
     /// Posts JSON to any HTTP server, and returns the response regardless of its status.
@@ -172,7 +172,7 @@ package struct AdminClient: Sendable {
         message.body = body
         // Proxies route by the name in the URI (RFC 9110, section 7.2).
         let authority: String = name.contains(":") ? "[\(name)]:\(port)" : "\(name):\(port)"
-        switch try await converse(message, authority: authority, patience: timeout, hear: nil) {
+        switch try await exchange(message, authority: authority, patience: timeout, hear: nil) {
         case .response(let response): return response
         case .timedOut: throw .timedOut(host: name, port: port)
         default: throw .notAdmin(host: name, port: port, reason: "The response is not valid HTTP.")
@@ -183,14 +183,14 @@ package struct AdminClient: Sendable {
     ///   - authority: the Host header, or nil to use the address, which an admin port without passwords requires.
     ///   - hear: called with each line of a streamed response, and returns whether to continue. Nil for other
     ///     responses.
-    private func converse(
+    private func exchange(
         _ request: HTTPRequest, authority: String? = nil, patience: Duration, hear: (@Sendable (JSONValue) -> Bool)?
-    ) async throws(AdminClientError) -> AdminConversation.Outcome {
+    ) async throws(AdminClientError) -> AdminExchange.Outcome {
         var failure: AdminClientError = .unknownHost(name)
         // A name may resolve to both IPv4 and IPv6 addresses while the node listens on only one of them.
         for address in try await addresses() {
             let loop: any Loop = host.loops[0]
-            let conversation = AdminConversation(
+            let conversation = AdminExchange(
                 request.bytes(authority: authority ?? address.description), on: loop, patience: patience, hear: hear)
             do throws(AdminClientError) {
                 try await connect(conversation, to: address, on: loop)
@@ -205,7 +205,7 @@ package struct AdminClient: Sendable {
     }
 
     private func connect(
-        _ conversation: AdminConversation, to address: SocketAddress, on loop: any Loop
+        _ conversation: AdminExchange, to address: SocketAddress, on loop: any Loop
     ) async throws(AdminClientError) {
         do throws(NetworkError) {
             _ = try await host.network.connect(to: address, on: loop, security: security, timeout: timeout) {
@@ -220,13 +220,13 @@ package struct AdminClient: Sendable {
         }
     }
 
-    private func answer(_ outcome: AdminConversation.Outcome) throws(AdminClientError) -> JSONValue {
+    private func decodeResponse(_ outcome: AdminExchange.Outcome) throws(AdminClientError) -> JSONValue {
         let response: HTTPResponse
         switch outcome {
         case .response(let whole): response = whole
         case .ended: throw .notAdmin(host: name, port: port, reason: "The response is an unexpected stream.")
         case .timedOut: throw .timedOut(host: name, port: port)
-        case .mute: throw .mute(host: name, port: port)
+        case .noResponse: throw .noResponse(host: name, port: port)
         case .malformed(let reason): throw .notAdmin(host: name, port: port, reason: reason)
         }
         let json: JSONValue

@@ -37,7 +37,7 @@ package final class ArchiveBuffer: Sendable {
     private let lanes: [Lane]
     private let clock: DataClock
     /// Compressed bytes, including those that are being uploaded.
-    private let takenByteCount: Atomic<Int> = Atomic(0)
+    private let usedByteCount: Atomic<Int> = Atomic(0)
     private let waitingByteCount: Atomic<Int> = Atomic(0)
     /// Tests lower it.
     let byteLimit: Atomic<Int> = Atomic(32 << 20)
@@ -75,7 +75,7 @@ package final class ArchiveBuffer: Sendable {
             state.batch.latest = now
             if state.records.isEmpty { state.recordsFrom = now }
             ArchiveSegment.append(mutation, incarnation: incarnation, at: now, to: &state.records)
-            if state.records.count >= ArchiveBuffer.blockByteCount, seal(&state) { due.ring() }
+            if state.records.count >= ArchiveBuffer.blockByteCount, seal(&state) { due.signal() }
         }
     }
 
@@ -96,7 +96,7 @@ package final class ArchiveBuffer: Sendable {
                     tokens: ShardSlices(count: lanes.count).tokens(of: shard), stamp: stamp))
             return true
         }
-        if isArchived { due.ring() }
+        if isArchived { due.signal() }
     }
 
     /// Removes and returns all changes. Later changes get times after `microseconds`. The blocks count against the
@@ -120,14 +120,14 @@ package final class ArchiveBuffer: Sendable {
         return all
     }
 
-    package func release(_ byteCount: Int) { takenByteCount.subtract(byteCount, ordering: .relaxed) }
+    package func release(_ byteCount: Int) { usedByteCount.subtract(byteCount, ordering: .relaxed) }
 
     /// Compresses a lane's records into a block. Returns whether an upload is due.
     private func seal(_ state: inout State) -> Bool {
         let isReadable: Bool = state.records.count <= ArchiveSegment.maximumBlockByteCount
         let block: [UInt8] = ArchiveSegment.block(of: state.records)
         state.records.removeAll(keepingAtMost: 4 * ArchiveBuffer.blockByteCount)
-        let taken: Int = takenByteCount.add(block.count, ordering: .relaxed).newValue
+        let taken: Int = usedByteCount.add(block.count, ordering: .relaxed).newValue
         guard isReadable, taken <= byteLimit.load(ordering: .relaxed) else {
             release(block.count)
             state.batch.lostFrom = min(state.batch.lostFrom, state.recordsFrom)

@@ -59,7 +59,7 @@ package struct BackupContext: Sendable {
         try await metadata.change(timeout: BackupContext.metadataTimeout, provesNoChange: true, provesRefusal: true) {
             guard $0.formats >= .backups else {
                 throw BackupError.invalid(
-                    "Backups need formats \(Formats.backups), and the cluster writes \($0.formats). "
+                    "Backups need formats \(FormatVersion.backups), and the cluster writes \($0.formats). "
                         + "Finish the upgrade of all nodes first.")
             }
             var after: ClusterMetadata = $0
@@ -89,7 +89,7 @@ package struct BackupContext: Sendable {
         let results: MapResults<Value> = MapResults()
         let lanes: [any BackgroundWork] = (0..<min(width, items.count)).map { lane in
             host.background.run("backup transfer", on: host.loops[lane % host.loops.count]) {
-                while !Task.isCancelled, let index = results.take(below: items.count) {
+                while !Task.isCancelled, let index = results.nextIndex(below: items.count) {
                     do {
                         let value: Value = try await body(items[index])
                         results.state.withLock { $0.values[index] = value }
@@ -119,7 +119,7 @@ private final class MapResults<Value: Sendable>: Sendable {
 
     let state: Mutex<State> = Mutex(State())
 
-    func take(below count: Int) -> Int? {
+    func nextIndex(below count: Int) -> Int? {
         state.withLock { state in
             guard state.failure == nil, state.next < count else { return nil }
             state.next += 1

@@ -32,7 +32,7 @@ package final class LiveImportTarget: ImportTarget {
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
-    private static let firstPause: Duration = .milliseconds(250)
+    private static let initialBackoff: Duration = .milliseconds(250)
 
     package init(_ parts: any ImportParts) {
         self.parts = parts
@@ -53,9 +53,9 @@ package final class LiveImportTarget: ImportTarget {
     package func hasKeyspace(_ name: String) throws -> Bool { try schema().keyspace(name) != nil }
     package var allowsCompactTables: Bool { (parts.metadata.current?.formats ?? .first) >= .compactTables }
 
-    package func make(_ table: TableDefinition) async throws {
+    package func createTable(_ table: TableDefinition) async throws {
         let changes: any SchemaStatements = parts.group.executors[0].node.schemaChanges
-        for piece in StatementSplitter.split(CreateStatementText.whole(table)).pieces {
+        for piece in StatementSplitter.split(CreateStatementText.snapshotSchema(table)).pieces {
             var statement: Statement = try CQLParser.parse(piece.text).statement
             var unsaid: Set<String> = table.id.high == 0 ? ["id"] : []
             if table.options.compaction.isEmpty { unsaid.insert("compaction") }
@@ -89,7 +89,7 @@ package final class LiveImportTarget: ImportTarget {
                 throw AdminFailure.unavailable(
                     "The node has not applied the latest schema yet. Check its log, and import again.")
             }
-            return try TableIngest.Outcome.gone.requireLive()
+            return try TableIngest.Outcome.dropped.requireLive()
         }
         let hold: ImportHold = parts.importHold(of: table)
         try await hold.begin()
@@ -109,7 +109,7 @@ package final class LiveImportTarget: ImportTarget {
     /// - Throws: if the table has been truncated or dropped on this node since then.
     private func ticket(for table: UUID) async throws -> WriteTicket {
         let found: BegunTable? = begun.withLock { $0.first { $0.ingest.tableID == table } }
-        try await (found?.ingest.check() ?? .gone).requireLive()
+        try await (found?.ingest.check() ?? .dropped).requireLive()
         let truncations: TruncationTimes = parts.coordination.parts.truncations
         let limit: Int64 = found?.truncation ?? 0
         if truncations.begun(table) > limit { try TableIngest.Outcome.truncated.requireLive() }
@@ -118,7 +118,7 @@ package final class LiveImportTarget: ImportTarget {
 
     package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
         guard let replication = parts.coordination.tables.find(table) else {
-            return try TableIngest.Outcome.gone.requireLive()
+            return try TableIngest.Outcome.dropped.requireLive()
         }
         let hasFeed: Bool = parts.hasFeed(table)
         let recordLimit: Int = parts.coordination.replica.mutationLimit
@@ -139,7 +139,7 @@ package final class LiveImportTarget: ImportTarget {
     private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
         let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
         var waiting: [PartitionWrite] = all
-        var pause: Duration = LiveImportTarget.firstPause
+        var pause: Duration = LiveImportTarget.initialBackoff
         for attempt in 1...LiveImportTarget.attemptCount {
             let ticket: WriteTicket = try await ticket(for: table)
             var failures: [CoordinationFailure?]
@@ -184,7 +184,7 @@ extension TableIngest.Outcome {
         case .truncated:
             throw .unavailable(
                 "The table was truncated during the import. Import it again if its rows are still wanted.")
-        case .gone:
+        case .dropped:
             throw .unavailable("The table was dropped during the import. Import it again if its rows are still wanted.")
         }
     }

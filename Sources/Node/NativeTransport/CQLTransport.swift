@@ -26,7 +26,7 @@ package struct CQLTransport: ClientTransport {
     package func makeListener(
         at address: SocketAddress, security: (any TransportSecurity)?, statements: [StatementService]
     ) -> any ClientListener {
-        ClientDoor(at: address, security: security, on: host) { [shards, limits] loop in
+        CQLListener(at: address, security: security, on: host) { [shards, limits] loop in
             Session(statements: statements[loop.index], sessions: shards[loop.index], limits: limits)
         }
     }

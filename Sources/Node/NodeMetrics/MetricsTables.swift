@@ -3,7 +3,7 @@ package import Primitives
 package import Storage
 
 /// The storage figures for `/metrics`, gathered with one visit to each shard.
-package struct MetricsNumbers: Sendable {
+package struct StorageMetricsSnapshot: Sendable {
     package let statistics: [TableStatistics]
     // Separate arrays, so that writing one metric family does not touch the memory of the others.
     let readNanoseconds: [LogHistogram]
@@ -73,7 +73,7 @@ package enum MetricsTables {
         ("martlet_table_compactions_total", "Completed compactions.", { $0.compactionCount }),
         ("martlet_table_compacted_bytes_total", "Bytes written by compactions.", { $0.compactedByteCount }),
     ]
-    private static let times: [(StaticString, StaticString, @Sendable (MetricsNumbers) -> [LogHistogram])] = [
+    private static let times: [(StaticString, StaticString, @Sendable (StorageMetricsSnapshot) -> [LogHistogram])] = [
         ("martlet_table_read_latency_seconds", "Local single-partition read latency.", { $0.readNanoseconds }),
         ("martlet_table_range_latency_seconds", "Local range read latency.", { $0.rangeNanoseconds }),
         ("martlet_table_write_latency_seconds", "Local write latency.", { $0.writeNanoseconds }),
@@ -81,7 +81,7 @@ package enum MetricsTables {
 
     /// Writes the metrics, calling `pause` after each family so that client requests can run.
     package static func write(
-        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: MetricsNumbers, pause: () async -> Void
+        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: StorageMetricsSnapshot, pause: () async -> Void
     ) async {
         let families: [(name: StaticString, help: StaticString, kind: MetricsWriter.Kind, value: Value)] =
             gauges.map { ($0, $1, .gauge, $2) } + counters.map { ($0, $1, .counter, $2) }

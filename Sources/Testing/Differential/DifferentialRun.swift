@@ -9,10 +9,10 @@ package struct DifferentialRun: Sendable {
         /// A shrunk script that ends with a wrong result. Empty if every result was correct.
         package let failure: [String]
 
-        package var isGood: Bool { failure.isEmpty }
+        package var hasPassed: Bool { failure.isEmpty }
 
         package var text: String {
-            (["seed \(seed) \(isGood ? "ok" : "FAILED") queries \(queryCount)"] + failure).joined(separator: "\n")
+            (["seed \(seed) \(hasPassed ? "ok" : "FAILED") queries \(queryCount)"] + failure).joined(separator: "\n")
         }
     }
 

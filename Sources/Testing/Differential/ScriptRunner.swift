@@ -24,7 +24,7 @@ final class ScriptRunner: @unchecked Sendable {
     private static let pageLimit: Int = 5_000
 
     /// Errors that Cassandra also returns once a filtered column has an index.
-    private static let refusalsOfIndexes: [String] = [
+    private static let expectedIndexErrors: [String] = [
         "ORDER BY with 2ndary indexes is not supported, except for ANN queries.",
         "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported",
     ]
@@ -76,11 +76,11 @@ final class ScriptRunner: @unchecked Sendable {
         _ = try await connection(to: 0).query(script.definition)
         for (index, step) in script.steps.enumerated() {
             do {
-                guard let lines = try await take(step) else { continue }
+                guard let lines = try await runStep(step) else { continue }
                 return Disagreement(stepIndex: index, error: nil, lines: lines)
             } catch {
                 let text: String = (error as? CQLError)?.message ?? "\(error)"
-                if ScriptRunner.refusalsOfIndexes.contains(text) { continue }
+                if ScriptRunner.expectedIndexErrors.contains(text) { continue }
                 if script.hasViews, text == "Key may not be empty" { continue }
                 return Disagreement(stepIndex: index, error: text, lines: ["-- error: " + text])
             }
@@ -89,7 +89,7 @@ final class ScriptRunner: @unchecked Sendable {
     }
 
     /// Runs a step. Returns both results if they differ.
-    private func take(_ step: Script.Step) async throws -> [String]? {
+    private func runStep(_ step: Script.Step) async throws -> [String]? {
         switch step {
         case .statement(let statement, let route):
             if case .truncate = statement { try await recover() }

@@ -159,7 +159,7 @@ struct SimulateCommand: ParsableCommand {
 
     func run() throws {
         // Otherwise the order of sets and dictionaries, and therefore the trace, would differ between processes.
-        OwnProcess.restart(setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
+        CurrentProcess.restart(setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
         if listPlants { return printPlants() }
         if let plant { try switchOn(plant) }
         var hasFailed: Bool = ProcessResources.environmentVariable(SimulateCommand.failure) != nil
@@ -172,16 +172,16 @@ struct SimulateCommand: ParsableCommand {
                 run.hasChanges = changes
                 run.hasSearch = search
                 let report: DifferentialRun.Report = try run.report()
-                OwnProcess.print(report.text)
-                if !report.isGood { hasFailed = true }
+                CurrentProcess.print(report.text)
+                if !report.hasPassed { hasFailed = true }
                 continue
             }
             let report: RunReport = try report(of: current)
-            for line in report.lines { OwnProcess.print(line) }
-            OwnProcess.print(report.text)
-            if !report.isGood { hasFailed = true }
+            for line in report.lines { CurrentProcess.print(line) }
+            CurrentProcess.print(report.text)
+            if !report.hasPassed { hasFailed = true }
         }
-        if seeds > count { try goOn(at: seed &+ count, seeds &- count, hasFailed) }
+        if seeds > count { try continueInNewProcess(at: seed &+ count, seeds &- count, hasFailed) }
         if hasFailed { throw ExitCode(1) }
     }
 
@@ -195,11 +195,11 @@ struct SimulateCommand: ParsableCommand {
         options.layout = layout.flatMap { ClusterShape.Layout(rawValue: $0) }
         if changes { options.workloads = (options.workloads ?? []) + [.changes] }
         if noFaults { (options.plan, options.spareCount) = (FaultPlan([]), spares ?? 0) }
-        options.isDamaging = damage ? true : nil
+        options.injectsCorruption = damage ? true : nil
         options.keepsLines = verbose
         if backups { return try BackupRun(seed: seed, options: options).report() }
         let run = try SimulationRun(seed: seed, options: options)
-        if verbose { for event in run.plan.events { OwnProcess.print("fault at \(event)") } }
+        if verbose { for event in run.plan.events { CurrentProcess.print("fault at \(event)") } }
         return try run.report()
     }
 
@@ -209,7 +209,7 @@ struct SimulateCommand: ParsableCommand {
     private static let failure = "MARTLET_SIMULATION_FAILED"
 
     /// Continues with the remaining seeds in a new process.
-    private func goOn(at next: UInt64, _ rest: UInt64, _ hasFailed: Bool) throws {
+    private func continueInNewProcess(at next: UInt64, _ rest: UInt64, _ hasFailed: Bool) throws {
         var kept: [String] = []
         var arguments: ArraySlice<String> = CommandLine.arguments.dropFirst()
         while let argument = arguments.popFirst() {
@@ -221,25 +221,25 @@ struct SimulateCommand: ParsableCommand {
         }
         kept += ["--seed", "\(next)", "--seeds", "\(rest)"]
         if hasFailed {
-            OwnProcess.restart(with: kept, setting: SimulateCommand.failure, to: "1")
+            CurrentProcess.restart(with: kept, setting: SimulateCommand.failure, to: "1")
         } else {
-            OwnProcess.restart(with: kept, setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
+            CurrentProcess.restart(with: kept, setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
         }
         throw ValidationError("The simulator could not be restarted at seed \(next).")
     }
 
     private func printPlants() {
         #if PLANTS
-        for plant in Plant.allCases { OwnProcess.print("\(plant.rawValue)\t\(plant.words)") }
+        for plant in InjectedBug.allCases { CurrentProcess.print("\(plant.rawValue)\t\(plant.summary)") }
         #endif
     }
 
     private func switchOn(_ name: String) throws {
         #if PLANTS
-        guard let plant = Plant(rawValue: name) else {
+        guard let plant = InjectedBug(rawValue: name) else {
             throw ValidationError("There is no planted bug \(name). --list-plants lists them.")
         }
-        Plant.active = plant
+        InjectedBug.active = plant
         #else
         throw ValidationError("This build has no planted bugs: it was built without MARTLET_PLANTS=1.")
         #endif

@@ -28,7 +28,7 @@ package struct DebeziumEnvelope: Sendable {
         let source: String = jsonObject([
             "version": JSONValue.quoted(Release.name), "connector": "\"martlet\"", "name": names.consumer,
             "ts_ms": "\(change.timeMilliseconds ?? nowMilliseconds)",
-            "snapshot": "\"\(change.isOfSnapshot)\"",
+            "snapshot": "\"\(change.isFromSnapshot)\"",
             "db": names.keyspace, "table": names.table, "id": change.id.map(JSONValue.quoted), "operation": operation,
             "details": change.details,
         ])

@@ -91,7 +91,7 @@ package struct ClusterPlan: Report {
             throw ClusterFailure("A cluster on one machine has at most \(ClusterPlan.maximumNodeCount) nodes.")
         }
         let sizes: [DatacenterSize] = datacenters
-        let name: String = datacenter ?? sizes.min { $0.count < $1.count }?.name ?? ClusterPlan.usualDatacenter
+        let name: String = datacenter ?? sizes.min { $0.count < $1.count }?.name ?? ClusterPlan.defaultDatacenter
         let place: Int = sizes.first { $0.name == name }?.count ?? 0
         let node = Node(number: nextNumber, datacenter: name, rack: "r\(place % ClusterPlan.rackCount + 1)")
         nodes.append(node)
@@ -136,7 +136,7 @@ package struct ClusterPlan: Report {
         arguments += ["--native-port", String(ports.native), "--internode-port", String(ports.internode)]
         arguments += ["--admin-port", String(ports.admin), "--seeds", seeds.joined(separator: ",")]
         arguments += ["--cluster-name", name, "--dc", node.datacenter, "--rack", node.rack]
-        if nodes.allSatisfy({ $0.datacenter == ClusterPlan.usualDatacenter }) {
+        if nodes.allSatisfy({ $0.datacenter == ClusterPlan.defaultDatacenter }) {
             arguments += ["--set", "data_center_alias=\(ClusterPlan.formerDatacenter)"]
         }
         // The nodes share the machine, so each gets one thread and less memory than a standalone node.
@@ -145,7 +145,7 @@ package struct ClusterPlan: Report {
     }
 
     /// The default datacenter of a node, which tutorials also use for their first keyspace.
-    package static let usualDatacenter = "datacenter1"
+    package static let defaultDatacenter = "datacenter1"
     /// The default in the first release, which scripts still use.
     private static let formerDatacenter: String = "dc1"
 
@@ -155,7 +155,7 @@ package struct ClusterPlan: Report {
     ]
 
     /// The credentials of the initial superuser; nil without authentication.
-    var firstLogin: Credentials? {
+    var superuserCredentials: Credentials? {
         guard value(of: "authenticator")?.hasSuffix("PasswordAuthenticator") == true else { return nil }
         return value(of: "initial_password").map { Credentials(user: "cassandra", password: $0) }
     }

@@ -2,7 +2,7 @@ import Environment
 
 /// A process that runs a node of the cluster.
 struct NodeProcess: Sendable {
-    let number: Int32
+    let processID: Int32
     /// The data directory as spelled on the command line. Symbolic links can give one directory several paths.
     let dataDirectory: String
 }
@@ -15,24 +15,24 @@ extension LocalCluster {
     func runningProcess(of node: ClusterPlan.Node) async throws(ClusterFailure) -> NodeProcess? {
         let place: NodeFolder = nodeFolder(node)
         // The PID may have been reused since it was recorded.
-        guard let number = await place.process(), let name = dataDirectory(of: number),
+        guard let number = await place.recordedProcessID(), let name = dataDirectory(of: number),
             try await place.hasData(at: name, mark: host.entropy.next())
         else { return nil }
-        return NodeProcess(number: number, dataDirectory: name)
+        return NodeProcess(processID: number, dataDirectory: name)
     }
 
     /// Whether the process still runs the node.
     func runs(_ process: NodeProcess) -> Bool {
-        dataDirectory(of: process.number) == process.dataDirectory
+        dataDirectory(of: process.processID) == process.dataDirectory
     }
 
     /// Waits for a process to exit and then removes its PID file. Returns false on timeout.
-    func hasEnded(_ node: ClusterPlan.Node, _ process: NodeProcess, within patience: Duration) async -> Bool {
-        let ended: Bool = await holds(within: patience) {
+    func awaitExit(_ node: ClusterPlan.Node, _ process: NodeProcess, within patience: Duration) async -> Bool {
+        let ended: Bool = await waitUntil(within: patience) {
             // An exiting process no longer shows its arguments, but still holds its ports.
-            processes.hasEnded(process.number) || processes.commandLine(of: process.number) != nil && !runs(process)
+            processes.hasExited(process.processID) || processes.commandLine(of: process.processID) != nil && !runs(process)
         }
-        if ended { await nodeFolder(node).forgetProcess() }
+        if ended { await nodeFolder(node).removeProcessFile() }
         return ended
     }
 
@@ -42,9 +42,9 @@ extension LocalCluster {
         let place: NodeFolder = nodeFolder(node)
         // A killed process may appear to have exited before it releases its files. Errors are ignored while polling;
         // the final check throws them.
-        if await holds(within: patience.kill, { (try? await place.isInUse()) == false }) { return }
+        if await waitUntil(within: timeouts.kill, { (try? await place.isInUse()) == false }) { return }
         guard try await place.isInUse() else { return }
-        let number: String = await place.process().map { ", perhaps \($0)" } ?? ""
+        let number: String = await place.recordedProcessID().map { ", perhaps \($0)" } ?? ""
         throw ClusterFailure(
             "Node \(node.number) was not removed: \(place.dataDirectory) is in use by another process\(number). "
                 + "Stop that process first.")

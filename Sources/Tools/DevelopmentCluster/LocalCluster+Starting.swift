@@ -4,7 +4,7 @@ import Environment
 
 extension LocalCluster {
     /// The number of log lines shown when a node fails to start.
-    private static let explainingLineCount = 20
+    private static let logTailLineCount = 20
 
     /// Starts nodes concurrently; `finish` waits for them.
     ///
@@ -13,42 +13,42 @@ extension LocalCluster {
     ///   - replaces: whether the nodes replace themselves in the ring, without their previous data.
     func begin(
         _ nodes: [ClusterPlan.Node], of plan: ClusterPlan, within limit: Duration? = nil, replaces: Bool = false
-    ) async throws(ClusterFailure) -> Begun {
+    ) async throws(ClusterFailure) -> StartingNodes {
         try await checkPorts(of: nodes, plan)
-        var started: [Started] = []
+        var started: [StartedNode] = []
         for node in nodes {
             let place: NodeFolder = nodeFolder(node)
-            try await place.make()
+            try await place.create()
             let logStart: Int = await place.logByteCount()
             var arguments: [String] = plan.arguments(of: node, dataDirectory: place.dataDirectory)
             if replaces { arguments += ["--set", "replace_address_first_boot=\(node.address)"] }
             let number: Int32 = try processes.start(arguments, log: place.log)
-            try await place.note(number)
-            let process = NodeProcess(number: number, dataDirectory: place.dataDirectory)
-            started.append(Started(node: node, place: place, process: process, logStart: logStart))
+            try await place.recordProcessID(number)
+            let process = NodeProcess(processID: number, dataDirectory: place.dataDirectory)
+            started.append(StartedNode(node: node, folder: place, process: process, logStart: logStart))
         }
-        return Begun(plan: plan, nodes: started, limit: limit ?? (replaces ? patience.move : patience.start))
+        return StartingNodes(plan: plan, nodes: started, limit: limit ?? (replaces ? timeouts.streaming : timeouts.start))
     }
 
     /// Waits until all started nodes respond to CQL and the running nodes see each other.
-    func finish(_ begun: Begun) async throws(ClusterFailure) {
-        for one in begun.nodes { try await awaitAnswer(of: one, begun.plan, within: begun.limit) }
-        if !begun.nodes.isEmpty { await awaitGreeting(begun.plan) }
+    func finish(_ begun: StartingNodes) async throws(ClusterFailure) {
+        for one in begun.nodes { try await awaitCQL(of: one, begun.plan, within: begun.limit) }
+        if !begun.nodes.isEmpty { await awaitGossip(begun.plan) }
     }
 
     /// A set of nodes that are starting.
-    struct Begun: Sendable {
+    struct StartingNodes: Sendable {
         let plan: ClusterPlan
-        let nodes: [Started]
+        let nodes: [StartedNode]
         let limit: Duration
         /// Whether the cluster was just created.
         var isNew = false
     }
 
     /// A node that was started and has not responded yet.
-    struct Started: Sendable {
+    struct StartedNode: Sendable {
         let node: ClusterPlan.Node
-        let place: NodeFolder
+        let folder: NodeFolder
         let process: NodeProcess
         /// The log offset at which this start begins.
         let logStart: Int
@@ -77,39 +77,39 @@ extension LocalCluster {
         }
     }
 
-    private func awaitAnswer(
-        of started: Started, _ plan: ClusterPlan, within limit: Duration
+    private func awaitCQL(
+        of started: StartedNode, _ plan: ClusterPlan, within limit: Duration
     ) async throws(ClusterFailure) {
         let node: ClusterPlan.Node = started.node
         let deadline: UInt64 = deadline(after: limit)
         while true {
-            if await answers(address(node, plan.ports.native)) { break }
+            if await respondsToCQL(address(node, plan.ports.native)) { break }
             guard runs(started.process) else {
-                await started.place.forgetProcess()
-                let end: String = await started.place.logEnd(
-                    after: started.logStart, lineCount: LocalCluster.explainingLineCount)
+                await started.folder.removeProcessFile()
+                let end: String = await started.folder.logTail(
+                    after: started.logStart, lineCount: LocalCluster.logTailLineCount)
                 let advice: String =
                     end.contains("cancelling join")
                     ? " Its data is gone: run 'martlet cluster start \(node.number) --replace' to replace it."
                     : ""
-                throw await explained("Node \(node.number) exited during startup.\(advice)", started)
+                throw await failureWithLog("Node \(node.number) exited during startup.\(advice)", started)
             }
             guard host.time.monotonicNanoseconds < deadline, await pause() else {
-                throw await explained("Node \(node.number) does not accept CQL connections after \(limit).", started)
+                throw await failureWithLog("Node \(node.number) does not accept CQL connections after \(limit).", started)
             }
         }
-        say("Node \(node.number) is listening on \(node.address):\(plan.ports.native).")
+        logProgress("Node \(node.number) is listening on \(node.address):\(plan.ports.native).")
     }
 
-    private func explained(_ words: String, _ started: Started) async -> ClusterFailure {
-        let lines: String = await started.place.logEnd(
-            after: started.logStart, lineCount: LocalCluster.explainingLineCount)
-        return ClusterFailure("\(words) The end of \(started.place.log):\n\(lines)")
+    private func failureWithLog(_ words: String, _ started: StartedNode) async -> ClusterFailure {
+        let lines: String = await started.folder.logTail(
+            after: started.logStart, lineCount: LocalCluster.logTailLineCount)
+        return ClusterFailure("\(words) The end of \(started.folder.log):\n\(lines)")
     }
 
     /// Waits until every running node sees all running nodes as up, so that the first statement finds its replicas. A
     /// timeout is not an error, because the nodes already respond to CQL.
-    private func awaitGreeting(_ plan: ClusterPlan) async {
+    private func awaitGossip(_ plan: ClusterPlan) async {
         var running: [ClusterPlan.Node] = []
         for node in plan.nodes where (try? await runningProcess(of: node)) != nil {
             let client = AdminClient(node.address, port: plan.ports.admin, timeout: .seconds(2), host: host)
@@ -123,7 +123,7 @@ extension LocalCluster {
         }
         let addresses: [String] = running.map(\.address)
         for node in running {
-            _ = await holds(within: patience.greeting) {
+            _ = await waitUntil(within: timeouts.gossip) {
                 let client = AdminClient(node.address, port: plan.ports.admin, timeout: .seconds(2), host: host)
                 guard let ring = try? await client.get("/status", as: RingReport.self) else { return false }
                 let up: [String] = ring.nodes.filter(\.isUp).map(\.endpoint.address)
@@ -133,33 +133,33 @@ extension LocalCluster {
     }
 
     /// Waits until every node of a new cluster has the initial superuser, so that a client can log in immediately.
-    func awaitFirstLogin(_ begun: Begun) async throws(ClusterFailure) {
-        guard let login = begun.plan.firstLogin else { return }
+    func awaitFirstLogin(_ begun: StartingNodes) async throws(ClusterFailure) {
+        guard let login = begun.plan.superuserCredentials else { return }
         for one in begun.nodes {
             let address: SocketAddress = address(one.node, begun.plan.ports.native)
-            guard await holds(within: patience.login, { await takes(login, address) }) else {
-                throw await explained("Node \(one.node.number) rejected the login of \(login.user).", one)
+            guard await waitUntil(within: timeouts.login, { await acceptsLogin(login, address) }) else {
+                throw await failureWithLog("Node \(one.node.number) rejected the login of \(login.user).", one)
             }
         }
         let word: String = login.password == "cassandra" ? login.password : "the value of initial_password"
-        say("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(word).")
+        logProgress("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(word).")
     }
 
     // MARK: Locking
 
     /// Runs `work` with an exclusive lock on the cluster's directory.
-    func alone<Value: Sendable>(
+    func withDirectoryLock<Value: Sendable>(
         _ work: () async throws(ClusterFailure) -> Value
     ) async throws(ClusterFailure) -> Value {
         var isLocked = false
         var failure: ClusterFailure?
-        let isOurTurn: Bool = await holds(within: patience.turn) {
+        let isOurTurn: Bool = await waitUntil(within: timeouts.lock) {
             do throws(DiskError) {
                 try await host.disk.lockDirectory(folder)
                 isLocked = true
             } catch {
                 if case .locked = error { return false }
-                failure = ClusterFailure(SmallFile.words(error))
+                failure = ClusterFailure(SmallFile.message(error))
             }
             return true
         }
@@ -179,7 +179,7 @@ extension LocalCluster {
     // MARK: Waiting
 
     /// Polls a condition. Returns false if it does not hold before the timeout.
-    func holds(within patience: Duration, _ condition: () async -> Bool) async -> Bool {
+    func waitUntil(within patience: Duration, _ condition: () async -> Bool) async -> Bool {
         let deadline: UInt64 = deadline(after: patience)
         while !(await condition()) {
             guard host.time.monotonicNanoseconds < deadline, await pause() else { return false }
@@ -196,7 +196,7 @@ extension LocalCluster {
     /// Sleeps for one poll interval. Returns false if cancelled.
     private func pause() async -> Bool {
         do throws(CancellationError) {
-            try await host.time.sleep(for: patience.interval)
+            try await host.time.sleep(for: timeouts.interval)
             return true
         } catch { return false }
     }

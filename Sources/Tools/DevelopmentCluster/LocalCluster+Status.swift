@@ -106,7 +106,7 @@ extension LocalCluster {
             let process: NodeProcess? = try await runningProcess(of: node)
             var state = ClusterStatus.State.down
             if process != nil {
-                if await answers(address(node, plan.ports.native)) {
+                if await respondsToCQL(address(node, plan.ports.native)) {
                     state = .up
                 } else {
                     state = await hasLeft(node, plan) ? .left : .starting
@@ -115,7 +115,7 @@ extension LocalCluster {
             nodes.append(
                 ClusterStatus.Node(
                     number: node.number, address: node.address, port: Int(plan.ports.native),
-                    datacenter: node.datacenter, rack: node.rack, process: process.map { Int($0.number) }, state: state)
+                    datacenter: node.datacenter, rack: node.rack, process: process.map { Int($0.processID) }, state: state)
             )
         }
         return ClusterStatus(nodes: nodes)

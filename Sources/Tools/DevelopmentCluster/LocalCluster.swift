@@ -14,18 +14,18 @@ package import Environment
 /// alone.
 package struct LocalCluster: Sendable {
     /// The timeouts of cluster commands.
-    package struct Patience: Sendable {
+    package struct ClusterTimeouts: Sendable {
         package var start: Duration = .seconds(120)
         /// For a node to bootstrap or to decommission.
-        package var move: Duration = .seconds(3_600)
+        package var streaming: Duration = .seconds(3_600)
         package var stop: Duration = .seconds(60)
         package var kill: Duration = .seconds(10)
         /// For the nodes to see each other once they respond to CQL.
-        package var greeting: Duration = .seconds(15)
+        package var gossip: Duration = .seconds(15)
         /// For the initial superuser to be created.
         package var login: Duration = .seconds(30)
         /// For another command to release the directory lock.
-        package var turn: Duration = .seconds(10)
+        package var lock: Duration = .seconds(10)
         package var interval: Duration = .milliseconds(100)
 
         package init() {}
@@ -34,27 +34,27 @@ package struct LocalCluster: Sendable {
     let folder: String
     let host: Host
     let processes: any NodeProcesses
-    let patience: Patience
+    let timeouts: ClusterTimeouts
     /// Checks whether an address responds to CQL.
-    let answers: @Sendable (SocketAddress) async -> Bool
+    let respondsToCQL: @Sendable (SocketAddress) async -> Bool
     /// Checks whether an address accepts the credentials.
-    let takes: @Sendable (Credentials, SocketAddress) async -> Bool
+    let acceptsLogin: @Sendable (Credentials, SocketAddress) async -> Bool
     /// Prints a progress message for the user.
-    let say: @Sendable (String) -> Void
+    let logProgress: @Sendable (String) -> Void
 
     /// - Parameter folder: an absolute path. Nodes started through another path to it are recognized too.
     package init(
-        folder: String, host: Host, processes: any NodeProcesses, patience: Patience = Patience(),
+        folder: String, host: Host, processes: any NodeProcesses, patience: ClusterTimeouts = ClusterTimeouts(),
         answers: (@Sendable (SocketAddress) async -> Bool)? = nil,
         takes: (@Sendable (Credentials, SocketAddress) async -> Bool)? = nil, say: @escaping @Sendable (String) -> Void
     ) {
         self.folder = folder
         self.host = host
         self.processes = processes
-        self.patience = patience
-        self.answers = answers ?? { await CQLProbe.answers(at: $0, host) }
-        self.takes = takes ?? { await CQLProbe.takes($0, at: $1, host) }
-        self.say = say
+        self.timeouts = patience
+        self.respondsToCQL = answers ?? { await CQLProbe.responds(at: $0, host) }
+        self.acceptsLogin = takes ?? { await CQLProbe.accepts($0, at: $1, host) }
+        self.logProgress = say
     }
 
     // MARK: Commands
@@ -68,7 +68,7 @@ package struct LocalCluster: Sendable {
         _ wanted: ClusterPlan, mustMatch: Bool, byName: Bool = true
     ) async throws(ClusterFailure) {
         try await SmallFile.attempt { () async throws(DiskError) in try await host.disk.createDirectory(folder) }
-        let begun: Begun = try await alone { () async throws(ClusterFailure) in
+        let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
             try await beginAll(wanted, mustMatch: mustMatch, byName)
         }
         try await finish(begun)
@@ -77,11 +77,11 @@ package struct LocalCluster: Sendable {
 
     private func beginAll(
         _ wanted: ClusterPlan, mustMatch: Bool, _ byName: Bool
-    ) async throws(ClusterFailure) -> Begun {
+    ) async throws(ClusterFailure) -> StartingNodes {
         let plan: ClusterPlan
         let known: ClusterPlan? = try await loadPlan()
         if let known {
-            if wanted.firstLogin != nil, known.firstLogin == nil {
+            if wanted.superuserCredentials != nil, known.superuserCredentials == nil {
                 throw ClusterFailure(
                     "\(folder) contains a cluster without authentication. Run up without options to start it, or destroy it first."
                 )
@@ -100,21 +100,21 @@ package struct LocalCluster: Sendable {
             try await store(plan)
         }
         var idle: [ClusterPlan.Node] = []
-        var starting: [Started] = []
+        var starting: [StartedNode] = []
         for node in plan.nodes {
             guard let process = try await runningProcess(of: node) else {
                 idle.append(node)
                 continue
             }
             // Another command has started it.
-            if await answers(address(node, plan.ports.native)) { continue }
-            starting.append(Started(node: node, place: nodeFolder(node), process: process, logStart: 0))
+            if await respondsToCQL(address(node, plan.ports.native)) { continue }
+            starting.append(StartedNode(node: node, folder: nodeFolder(node), process: process, logStart: 0))
         }
         if idle.isEmpty {
-            say("All \(plan.nodes.count) nodes are already running.")
+            logProgress("All \(plan.nodes.count) nodes are already running.")
         }
-        let begun: Begun = try await begin(idle, of: plan)
-        return Begun(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: known == nil)
+        let begun: StartingNodes = try await begin(idle, of: plan)
+        return StartingNodes(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: known == nil)
     }
 
     /// - Parameter replaces: whether the nodes have lost their data and replace themselves in the ring.
@@ -123,20 +123,20 @@ package struct LocalCluster: Sendable {
         // Replacing nodes start one at a time, because each streams its data from the others.
         let groups: [[Int]] = replaces ? numbers.map { [$0] } : [numbers]
         for group in groups {
-            let begun: Begun = try await alone { () async throws(ClusterFailure) in
+            let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
                 try await begin(group, replaces: replaces)
             }
             try await finish(begun)
         }
     }
 
-    private func begin(_ numbers: [Int], replaces: Bool) async throws(ClusterFailure) -> Begun {
+    private func begin(_ numbers: [Int], replaces: Bool) async throws(ClusterFailure) -> StartingNodes {
         let plan: ClusterPlan = try await knownPlan()
         var nodes: [ClusterPlan.Node] = []
         for number in numbers {
             let node: ClusterPlan.Node = try plan.node(number)
             if let process = try await runningProcess(of: node) {
-                throw ClusterFailure("Node \(number) is already running (process \(process.number)).")
+                throw ClusterFailure("Node \(number) is already running (process \(process.processID)).")
             }
             nodes.append(node)
         }
@@ -146,12 +146,12 @@ package struct LocalCluster: Sendable {
     /// Adds a node and starts it. Returns when it has bootstrapped and responds to CQL.
     package func add(to datacenter: String?) async throws(ClusterFailure) {
         _ = try await knownPlan()
-        let begun: Begun = try await alone { () async throws(ClusterFailure) in
+        let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
             var plan: ClusterPlan = try await knownPlan()
             let node: ClusterPlan.Node = try plan.add(to: datacenter)
             try await checkPorts(of: [node], plan)
             try await store(plan)
-            return try await begin([node], of: plan, within: patience.move)
+            return try await begin([node], of: plan, within: timeouts.streaming)
         }
         try await finish(begun)
     }
@@ -164,9 +164,9 @@ package struct LocalCluster: Sendable {
             let node: ClusterPlan.Node = try plan.node(number)
             if let process = try await runningProcess(of: node) {
                 if !(await hasLeft(node, plan)) { try await decommission(node, plan) }
-                processes.terminate(process.number)
-                guard await hasEnded(node, process, within: patience.stop) else {
-                    throw ClusterFailure("Node \(number) has left, but its process \(process.number) has not exited.")
+                processes.terminate(process.processID)
+                guard await awaitExit(node, process, within: timeouts.stop) else {
+                    throw ClusterFailure("Node \(number) has left, but its process \(process.processID) has not exited.")
                 }
             } else {
                 guard try await isGone(node, plan) == true else {
@@ -175,20 +175,20 @@ package struct LocalCluster: Sendable {
                             + "'martlet nodetool removenode' on another node.")
                 }
             }
-            try await alone { () async throws(ClusterFailure) in
+            try await withDirectoryLock { () async throws(ClusterFailure) in
                 try await checkUnused(node)
                 try await nodeFolder(node).remove()
                 var plan: ClusterPlan = try await knownPlan()
                 plan.remove(number)
                 try await store(plan)
             }
-            say("Node \(number) has left.")
+            logProgress("Node \(number) has left.")
         }
     }
 
     private func decommission(_ node: ClusterPlan.Node, _ plan: ClusterPlan) async throws(ClusterFailure) {
-        say("Decommissioning node \(node.number).")
-        let client = AdminClient(node.address, port: plan.ports.admin, timeout: patience.move, host: host)
+        logProgress("Decommissioning node \(node.number).")
+        let client = AdminClient(node.address, port: plan.ports.admin, timeout: timeouts.streaming, host: host)
         let end: OperationReport
         do throws(AdminClientError) {
             end = try await client.operate("/ring/decommission", []) { _ in }
@@ -203,13 +203,13 @@ package struct LocalCluster: Sendable {
     /// Shuts nodes down gracefully and waits until they have exited.
     package func stop(_ numbers: [Int]) async throws(ClusterFailure) {
         for (node, process) in try await running(numbers) {
-            processes.terminate(process.number)
-            guard await hasEnded(node, process, within: patience.stop) else {
+            processes.terminate(process.processID)
+            guard await awaitExit(node, process, within: timeouts.stop) else {
                 throw ClusterFailure(
-                    "Node \(node.number) (process \(process.number)) did not exit within \(patience.stop); use kill."
+                    "Node \(node.number) (process \(process.processID)) did not exit within \(timeouts.stop); use kill."
                 )
             }
-            say("Node \(node.number) has stopped.")
+            logProgress("Node \(node.number) has stopped.")
         }
     }
 
@@ -217,21 +217,21 @@ package struct LocalCluster: Sendable {
     package func kill(_ numbers: [Int]) async throws(ClusterFailure) {
         for (node, process) in try await running(numbers) {
             try await end(node, process)
-            say("Node \(node.number) was killed.")
+            logProgress("Node \(node.number) was killed.")
         }
     }
 
     private func end(_ node: ClusterPlan.Node, _ process: NodeProcess) async throws(ClusterFailure) {
-        processes.kill(process.number)
-        guard await hasEnded(node, process, within: patience.kill) else {
-            throw ClusterFailure("Node \(node.number) (process \(process.number)) cannot be killed.")
+        processes.kill(process.processID)
+        guard await awaitExit(node, process, within: timeouts.kill) else {
+            throw ClusterFailure("Node \(node.number) (process \(process.processID)) cannot be killed.")
         }
     }
 
     /// Stops all nodes and keeps their data.
     package func down() async throws(ClusterFailure) {
         _ = try await knownPlan()
-        try await alone { () async throws(ClusterFailure) in try await stopAll() }
+        try await withDirectoryLock { () async throws(ClusterFailure) in try await stopAll() }
     }
 
     private func stopAll() async throws(ClusterFailure) {
@@ -239,21 +239,21 @@ package struct LocalCluster: Sendable {
         var ending: [(node: ClusterPlan.Node, process: NodeProcess)] = []
         for node in plan.nodes {
             guard let process = try await runningProcess(of: node) else { continue }
-            processes.terminate(process.number)
+            processes.terminate(process.processID)
             ending.append((node, process))
         }
-        if ending.isEmpty { return say("No node is running.") }
-        for (node, process) in ending where !(await hasEnded(node, process, within: patience.stop)) {
-            say("Node \(node.number) did not exit and was killed; its acknowledged writes are in its commit log.")
+        if ending.isEmpty { return logProgress("No node is running.") }
+        for (node, process) in ending where !(await awaitExit(node, process, within: timeouts.stop)) {
+            logProgress("Node \(node.number) did not exit and was killed; its acknowledged writes are in its commit log.")
             try await end(node, process)
         }
-        say(ending.count == 1 ? "1 node has stopped." : "\(ending.count) nodes have stopped.")
+        logProgress(ending.count == 1 ? "1 node has stopped." : "\(ending.count) nodes have stopped.")
     }
 
     /// Kills all nodes and deletes their files.
     package func destroy() async throws(ClusterFailure) {
         _ = try await knownPlan()
-        try await alone { () async throws(ClusterFailure) in try await removeAll() }
+        try await withDirectoryLock { () async throws(ClusterFailure) in try await removeAll() }
     }
 
     private func removeAll() async throws(ClusterFailure) {
@@ -268,7 +268,7 @@ package struct LocalCluster: Sendable {
             // The directory may contain unrelated files.
             if try await host.disk.list(folder).isEmpty { try await host.disk.remove(folder) }
         }
-        say("The cluster was destroyed.")
+        logProgress("The cluster was destroyed.")
     }
 
     // MARK: Stored state

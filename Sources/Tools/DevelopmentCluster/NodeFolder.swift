@@ -17,26 +17,26 @@ struct NodeFolder: Sendable {
     private static let dataName = "/data"
     private static let maximumLogTail = 64 << 10
 
-    func make() async throws(ClusterFailure) {
+    func create() async throws(ClusterFailure) {
         try await SmallFile.attempt { () async throws(DiskError) in try await disk.createDirectory(path) }
     }
 
     /// Returns the PID in the PID file, if any.
-    func process() async -> Int32? {
+    func recordedProcessID() async -> Int32? {
         guard let bytes = try? await SmallFile.read(processFile, disk) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }
         guard let number = Int32(text), number > 0 else { return nil }
         return number
     }
 
-    func note(_ process: Int32) async throws(ClusterFailure) {
+    func recordProcessID(_ process: Int32) async throws(ClusterFailure) {
         let bytes = Array("\(process)\n".utf8)
         try await SmallFile.attempt { () async throws(DiskError) in
             try await SmallFile.write(bytes, to: processFile, disk)
         }
     }
 
-    func forgetProcess() async {
+    func removeProcessFile() async {
         // A stale PID file is harmless, because the process is verified before it is trusted.
         try? await disk.remove(processFile)
     }
@@ -81,7 +81,7 @@ struct NodeFolder: Sendable {
     }
 
     /// Returns the last lines of the log that follow an offset.
-    func logEnd(after offset: Int, lineCount: Int) async -> String {
+    func logTail(after offset: Int, lineCount: Int) async -> String {
         let byteCount: Int = await logByteCount()
         let start: Int = max(offset, byteCount - NodeFolder.maximumLogTail)
         guard start < byteCount, let file = try? await disk.open(log, .read) else { return "" }
@@ -105,7 +105,7 @@ enum SmallFile {
         do throws(DiskError) {
             return try await work()
         } catch {
-            throw ClusterFailure(words(error))
+            throw ClusterFailure(message(error))
         }
     }
 
@@ -145,7 +145,7 @@ enum SmallFile {
         try await disk.remove(path)
     }
 
-    static func words(_ error: DiskError) -> String {
+    static func message(_ error: DiskError) -> String {
         switch error {
         case .notFound(let path): "There is no \(path)."
         case .alreadyExists(let path): "\(path) is a file, not a directory: choose another path."

@@ -14,7 +14,7 @@ package protocol NodeProcesses: Sendable {
     /// Returns the executable and arguments of a process; nil if it does not exist or has exited.
     func commandLine(of process: Int32) -> [String]?
     /// Whether the process is gone and has released its ports and files.
-    func hasEnded(_ process: Int32) -> Bool
+    func hasExited(_ process: Int32) -> Bool
     func terminate(_ process: Int32)
     func kill(_ process: Int32)
 }

@@ -7,12 +7,12 @@ enum AutomaticAddress {
     private static let word = "auto"
 
     /// Replaces `auto` in the configuration with this machine's address.
-    static func settle(_ configuration: inout NodeConfiguration, on host: Host) async throws {
+    static func resolve(_ configuration: inout NodeConfiguration, on host: Host) async throws {
         let names: [String] = NodeConfiguration.addressKeys.filter { configuration[$0] == word }.map(\.name)
         guard let first = names.first else { return }
         let address: String
-        do throws(OwnAddress.Fault) {
-            address = try OwnAddress.find()
+        do throws(HostAddressDetector.Fault) {
+            address = try HostAddressDetector.find()
         } catch .several(let choices) {
             // With several networks, as in a container attached to two, the host name resolves to the primary one.
             let named: [SocketAddress] = (try? await host.network.resolve(ProcessResources.hostName, port: 0)) ?? []

@@ -145,7 +145,7 @@ struct BenchCommand: AsyncParsableCommand {
         if against != nil, !serverPid.isEmpty {
             throw ValidationError("--server-pid cannot be combined with --against, which finds processes by address.")
         }
-        for process in serverPid where LocalProcess.processorNanoseconds(of: process) == nil {
+        for process in serverPid where LocalProcess.cpuNanoseconds(of: process) == nil {
             throw ValidationError("There is no process \(process).")
         }
     }
@@ -157,7 +157,7 @@ struct BenchCommand: AsyncParsableCommand {
         program.threads = threads
         program.against = against
         program.serverProcesses = serverPid
-        program.page = try report.map { path in try ReportFile(path) }
+        program.reportFile = try report.map { path in try ReportFile(path) }
         program.histogramLog = hdrLog
         let results: [BenchReport] = try await program.run { results in
             format == .json ? ComparisonText.json(results) + "\n" : ComparisonText.text(results)
@@ -194,7 +194,7 @@ struct BenchCommand: AsyncParsableCommand {
         try plan.setLevels(consistency)
         plan.replicationFactor = replicationFactor
         plan.keyspace = keyspace
-        plan.joinsOthers = joinOthers
+        plan.allowsOtherTables = joinOthers
         plan.dropsTable = drop
         if let protocolVersion { try plan.setVersion(protocolVersion) }
         plan.security = try security()

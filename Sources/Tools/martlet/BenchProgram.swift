@@ -17,14 +17,14 @@ struct BenchProgram {
     var threads = 1
     /// The server's PIDs, if they are not to be found by address.
     var serverProcesses: [Int32] = []
-    var page: ReportFile?
+    var reportFile: ReportFile?
     var stop: BenchStop = BenchStop()
     /// The path of an HdrHistogram log.
     var histogramLog: String?
     /// Earlier runs of the same command, which stay in the log.
     var earlierReports: [BenchReport] = []
     /// Receives progress lines.
-    var tell: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
+    var logProgress: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
     /// - Parameter summary: returns the text for standard output.
     func run(summary: ([BenchReport]) -> String) async throws -> [BenchReport] {
@@ -38,23 +38,23 @@ struct BenchProgram {
         if let against { try plans[1].setTarget(against, ports: ports) }
         ProcessSignals.onTermination { [stop] _ in
             // The first signal ends the run with a report; the second exits immediately.
-            if stop.want() { ProcessResources.exit(130) }
+            if stop.request() { ProcessResources.exit(130) }
         }
-        let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, tell: tell)
+        let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, tell: logProgress)
         let started: Int64 = system.host.time.wallMicroseconds / 1_000
         var reports: [BenchReport]
         do {
             reports = try await run.run()
         } catch {
-            let advice: String = (error as? BenchError)?.wantsLogin == true ? ": \(LoginSources.advice)" : ""
+            let advice: String = (error as? BenchError)?.needsCredentials == true ? ": \(LoginSources.advice)" : ""
             _ = Terminal.write("martlet bench: \(error)\(advice)\n", to: .error)
             await system.shutdown()
             throw ExitCode(2)
         }
         await system.shutdown()
-        let processorCount: Int = ProcessResources.processorCount
+        let processorCount: Int = ProcessResources.cpuCount
         for (index, report) in reports.enumerated() {
-            reports[index].surroundings = BenchReport.Surroundings(
+            reports[index].environment = BenchReport.RunEnvironment(
                 startedMilliseconds: started, target: report.setup?.targets.first ?? "", machine: ReportFile.machine,
                 processorCount: processorCount, threadCount: min(threads, plan.connections))
             // The kernel updates its counters in ticks of up to 10 ms.
@@ -77,7 +77,7 @@ struct BenchProgram {
                 hasFailed = true
             }
         }
-        attempt("report") { try page?.add(reports) }
+        attempt("report") { try reportFile?.add(reports) }
         attempt("latency log") {
             guard let histogramLog else { return }
             let text: String = HistogramLog.text(of: (earlierReports + reports).flatMap(\.histogramLog))
@@ -98,8 +98,8 @@ struct BenchProgram {
         return isLocal ? "its process belongs to another user or container" : nil
     }
 
-    private func clocks(_ addresses: [SocketAddress]) -> ProcessorClocks {
-        var clocks = ProcessorClocks(client: { ProcessResources.processorNanoseconds })
+    private func clocks(_ addresses: [SocketAddress]) -> CPUClocks {
+        var clocks = CPUClocks(client: { ProcessResources.cpuNanoseconds })
         var lookups: [ServerClock.Lookup] = []
         for process in serverProcesses { lookups.append { process } }
         for address in addresses where serverProcesses.isEmpty {
@@ -110,7 +110,7 @@ struct BenchProgram {
             }
         }
         let server: ServerClock = ServerClock(lookups) { process in
-            LocalProcess.hasEnded(process) ? nil : LocalProcess.processorNanoseconds(of: process)
+            LocalProcess.hasExited(process) ? nil : LocalProcess.cpuNanoseconds(of: process)
         }
         clocks.serverProcesses = server.processes
         if !server.processes.isEmpty { clocks.server = { server.nanoseconds() } }

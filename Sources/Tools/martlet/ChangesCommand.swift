@@ -132,7 +132,7 @@ struct ChangesCommand: AsyncParsableCommand {
                 )
             } catch {
                 let cause: any Error = (error as? NoNodeAvailable)?.attempts.first?.error ?? error
-                Self.report(ShellProgram.words(on: cause, target))
+                Self.report(ShellProgram.message(on: cause, target))
             }
         }
         ProcessResources.exit(1)

@@ -37,9 +37,9 @@ struct ClusterFolder: ParsableArguments {
 
     /// Returns the nodes of the default cluster in the working directory, running nodes first.
     static func endpoints(_ system: OperatingSystem) async -> [LocalEndpoint] {
-        guard let start = LocalProcess.workingDirectory, let program = LocalProcess.ownProgram else { return [] }
+        guard let start = LocalProcess.workingDirectory, let program = LocalProcess.executablePath else { return [] }
         let cluster = LocalCluster(
-            folder: tidied("\(start)/\(standard)"), host: system.host, processes: SystemProcesses(program: program)
+            folder: normalized("\(start)/\(standard)"), host: system.host, processes: SystemProcesses(program: program)
         ) { _ in }
         return await cluster.endpoints()
     }
@@ -51,13 +51,13 @@ struct ClusterFolder: ParsableArguments {
             throw ValidationError(
                 "--dir has an empty value, perhaps from an unset variable: give it a value, or omit it.")
         }
-        guard let start = dir.hasPrefix("/") ? "" : LocalProcess.workingDirectory, let program = LocalProcess.ownProgram
+        guard let start = dir.hasPrefix("/") ? "" : LocalProcess.workingDirectory, let program = LocalProcess.executablePath
         else { throw ValidationError("The working directory no longer exists.") }
         let folder: String = dir.hasPrefix("/") ? dir : "\(start)/\(dir)"
         ProcessResources.raiseOpenFileLimit()
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 1)
         let cluster = LocalCluster(
-            folder: ClusterFolder.tidied(folder), host: system.host, processes: SystemProcesses(program: program)
+            folder: ClusterFolder.normalized(folder), host: system.host, processes: SystemProcesses(program: program)
         ) { line in
             Terminal.write(line + "\n", to: .error)
         }
@@ -73,7 +73,7 @@ struct ClusterFolder: ParsableArguments {
     }
 
     /// Removes empty and `.` components, so that a directory has one name however it is written.
-    private static func tidied(_ path: String) -> String {
+    private static func normalized(_ path: String) -> String {
         "/" + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
     }
 }
@@ -90,7 +90,7 @@ private struct SystemProcesses: NodeProcesses {
 
     func commandLine(of process: Int32) -> [String]? { LocalProcess.commandLine(of: process) }
     func terminate(_ process: Int32) { LocalProcess.send(.terminate, to: process) }
-    func hasEnded(_ process: Int32) -> Bool { LocalProcess.hasEnded(process) }
+    func hasExited(_ process: Int32) -> Bool { LocalProcess.hasExited(process) }
     func kill(_ process: Int32) { LocalProcess.send(.kill, to: process) }
 }
 
@@ -122,7 +122,7 @@ struct ClusterUp: AsyncParsableCommand {
 
     func run() async throws {
         try await folder.run { cluster in
-            var sizes: [DatacenterSize] = [DatacenterSize(name: ClusterPlan.usualDatacenter, count: nodes ?? 3)]
+            var sizes: [DatacenterSize] = [DatacenterSize(name: ClusterPlan.defaultDatacenter, count: nodes ?? 3)]
             if let dc { sizes = try DatacenterSize.parse(dc) }
             if let nodes, nodes != sizes.reduce(0, { $0 + $1.count }) || nodes < 1 {
                 throw ClusterFailure(

@@ -22,7 +22,7 @@ enum ConfigurationFile {
             throw ConfigurationError("The configuration file \(path) cannot be read: \(error). Save it as UTF-8.")
         }
         let root: YAMLValue?
-        do throws(YAMLFault) {
+        do throws(YAMLSyntaxError) {
             root = try YAMLReader.read(text)
         } catch { throw ConfigurationError("The configuration file \(path) is not valid YAML, \(error).") }
         guard let root else { return [] }
@@ -32,7 +32,7 @@ enum ConfigurationFile {
             throw ConfigurationError("The configuration file \(path) is not a mapping of keys to values\(cause).")
         }
         var faults: [(line: Int, text: String)] = []
-        take(entries, prefix: "", into: &configuration, &faults)
+        apply(entries, prefix: "", into: &configuration, &faults)
         // Report all errors at once, which helps users who migrate a cassandra.yaml.
         if !faults.isEmpty {
             throw ConfigurationError(faults.map { "\(path), line \($0.line): \($0.text)" }.joined(separator: "\n"))
@@ -54,7 +54,7 @@ enum ConfigurationFile {
         "audit_logging_options.logger": ["class_name"],
     ]
 
-    /// Returns warnings for entries that `take` accepts but does not apply, or that are probably mistyped.
+    /// Returns warnings for entries that `apply` accepts but does not apply, or that are probably mistyped.
     private static func ignored(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
         entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
             let name: String = prefix + (entry.key.text ?? "")
@@ -67,12 +67,12 @@ enum ConfigurationFile {
                     ["The value of \(name) on line \(entry.line) includes \($0)."]
                 } ?? []
             }
-            if entry.value == .scalar("", isPlain: true), let standard = Settings.named(name)?.standard,
+            if entry.value == .scalar("", isPlain: true), let standard = Settings.named(name)?.defaultValue,
                 !standard.isEmpty
             {
                 return ["The setting \(name) on line \(entry.line) has no value; its default is \(standard)."]
             }
-            guard isEmpty(entry.value), name != clearable, Settings.named(name)?.standard != "" else { return [] }
+            guard isEmpty(entry.value), name != clearable, Settings.named(name)?.defaultValue != "" else { return [] }
             return ["The empty value of \(name) has no effect."]
         }
     }
@@ -121,7 +121,7 @@ enum ConfigurationFile {
     }
 
     /// Applies entries to the configuration. A nested key is named `parent.child`.
-    private static func take(
+    private static func apply(
         _ entries: [YAMLValue.Entry], prefix: String, into configuration: inout NodeConfiguration,
         _ faults: inout [(line: Int, text: String)]
     ) {
@@ -154,7 +154,7 @@ enum ConfigurationFile {
                         if Settings.named(name) == nil { try configuration.set(name, "") }
                         throw ConfigurationError("The setting \(name) must not have nested keys.")
                     }
-                    take(inner, prefix: name + ".", into: &configuration, &faults)
+                    apply(inner, prefix: name + ".", into: &configuration, &faults)
                 case .list(let list):
                     let texts: [String] = list.compactMap(\.text)
                     guard texts.count == list.count else {

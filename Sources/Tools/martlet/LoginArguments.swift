@@ -43,7 +43,7 @@ struct LoginArguments: ParsableArguments {
     /// Prompts for the password if only the user is known.
     static func credentials(of found: Login) throws -> Credentials? {
         guard let user = found.user, found.password == nil else { return found.credentials }
-        guard let secret = Terminal.ask("Password: ", isSecret: true) else {
+        guard let secret = Terminal.prompt("Password: ", isSecret: true) else {
             throw ValidationError("There is no password for \(user): \(LoginSources.advice).")
         }
         return Credentials(user: user, password: secret)

@@ -55,27 +55,27 @@ struct NodeCommand: AsyncParsableCommand {
             throw ExitCode.validationFailure
         }
         ProcessResources.raiseOpenFileLimit()
-        ProcessResources.keepCode()
+        ProcessResources.lockCodeInMemory()
         let wanted: Int = configuration[.shards]
         let system = OperatingSystem(
-            loopCount: wanted > 0 ? wanted : ProcessResources.processorCount, securing: TLSSupport.securing,
-            passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.processorCount / 4)),
+            loopCount: wanted > 0 ? wanted : ProcessResources.cpuCount, securing: TLSSupport.securing,
+            passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.cpuCount / 4)),
             objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)
-        let life = NodeLife(logs.logger("node"), system.host)
+        let life = NodeSignalHandler(logs.logger("node"), system.host)
         for notice in notices { logs.logger("node").warning("\(notice)") }
         ProcessSignals.onTermination(catchesHangUp: true) { life.react(to: $0) }
         var reason: StopSignal.Reason
         repeat {
             let node: Node
             do {
-                try await AutomaticAddress.settle(&configuration, on: system.host)
+                try await AutomaticAddress.resolve(&configuration, on: system.host)
                 node = try await Node.start(
-                    configuration, on: system.host, logs: logs, startAgain: { life.startAgain() },
+                    configuration, on: system.host, logs: logs, startAgain: { life.requestRestart() },
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
-                    cpu: { ProcessResources.processorNanoseconds }, die: { life.fail() })
+                    cpu: { ProcessResources.cpuNanoseconds }, die: { life.fail() })
             } catch {
-                let sentence: String = StartFailure.sentence(error)
+                let sentence: String = StartFailure.message(error)
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])
                 // The operator who started the node watches the terminal, not the log file.
                 if !configuration[.logFile].isEmpty {
@@ -84,12 +84,12 @@ struct NodeCommand: AsyncParsableCommand {
                 throw (error as? ConfigurationError)?.isPermanent == true ? ExitCode.validationFailure : ExitCode(1)
             }
             life.started(node)
-            ServiceState.ready.tell()
-            reason = await life.end()
-            if reason != .startAgain { ServiceState.stopping.tell() }
+            ServiceState.ready.notifyServiceManager()
+            reason = await life.waitForStop()
+            if reason != .restart { ServiceState.stopping.notifyServiceManager() }
             await node.stop()
             life.stopped()
-        } while reason == .startAgain
+        } while reason == .restart
         await system.shutdown()
         if reason == .failure { throw ExitCode(1) }
     }
@@ -99,12 +99,12 @@ struct NodeCommand: AsyncParsableCommand {
         var configuration = NodeConfiguration()
         var notices: [String] = []
         if let configurationFile { notices = try ConfigurationFile.read(configurationFile, into: &configuration) }
-        notices += try EnvironmentSettings(EnvironmentVariables.all).take(into: &configuration)
-        try takeFlags(into: &configuration)
+        notices += try EnvironmentSettings(EnvironmentVariables.all).load(into: &configuration)
+        try applyFlags(into: &configuration)
         return (configuration, notices)
     }
 
-    private func takeFlags(into configuration: inout NodeConfiguration) throws {
+    private func applyFlags(into configuration: inout NodeConfiguration) throws {
         let flags: [(String, String?)] = [
             ("data_file_directories", dataDir), ("listen_address", listen), ("rpc_address", listen),
             ("native_transport_port", nativePort.map { String($0) }), ("cluster_name", clusterName),

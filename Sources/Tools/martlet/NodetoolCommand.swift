@@ -17,19 +17,19 @@ struct NodetoolCommand: AsyncParsableCommand {
 
     func run() async throws {
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSupport.securing)
-        let farewell: String? = NodetoolProgram.farewell(arguments)
+        let farewell: String? = NodetoolProgram.interruptionMessage(arguments)
         ProcessSignals.onTermination { signal in
             if case .interrupt = signal, let farewell { Terminal.write("\n\(farewell)\n", to: .error) }
             ProcessResources.exit(signal == .interrupt ? 130 : 143)
         }
-        let nearby: [NodetoolProgram.Place] = await ClusterFolder.endpoints(system).map {
-            NodetoolProgram.Place(host: $0.address, port: $0.adminPort)
+        let nearby: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {
+            NodetoolProgram.LocalAdminEndpoint(host: $0.address, port: $0.adminPort)
         }
-        let person = NodetoolPerson(
+        let person = NodetoolCredentials(
             user: ProcessResources.environmentVariable(LoginSources.userVariable),
             password: ProcessResources.environmentVariable(LoginSources.passwordVariable)
         ) { question, isSecret in
-            Terminal.ask(question, isSecret: isSecret)
+            Terminal.prompt(question, isSecret: isSecret)
         }
         let program = NodetoolProgram(
             host: system.host, nearby: nearby, person: person, isErrorTerminal: Terminal.isTerminal(.error)

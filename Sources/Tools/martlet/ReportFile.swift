@@ -61,7 +61,7 @@ struct ReportFile {
         let known: [UInt8] = (try? SmallFiles.read("/proc/cpuinfo")) ?? []
         let lines: [Substring] = String(decoding: known, as: UTF8.self).split(separator: "\n")
         let model: Substring? = lines.first { $0.hasPrefix("model name") }?.split(separator: ":").last
-        let count: Int = ProcessResources.processorCount
+        let count: Int = ProcessResources.cpuCount
         let parts: [String] = [
             model.map { $0.trimmingPrefix(" ").description } ?? "", "\(count) CPU\(count == 1 ? "" : "s")",
             "\(ProcessResources.memoryByteCount >> 30) GiB",

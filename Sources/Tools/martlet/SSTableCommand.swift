@@ -36,12 +36,12 @@ struct SSTableCommand: AsyncParsableCommand {
     func run() async throws {
         guard !paths.isEmpty else { throw ValidationError("Specify the SSTables or their directory.") }
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 1)
-        guard let action = FileProgram.Action(rawValue: action.rawValue) else {
+        guard let action = SSTableTool.Action(rawValue: action.rawValue) else {
             var tool = NodetoolCommand()
             tool.arguments = ["import"] + (await absolute(system.host.disk))
             return try await tool.run()
         }
-        let program = FileProgram(disk: system.host.disk, nowSeconds: system.host.time.wallSeconds) { text in
+        let program = SSTableTool(disk: system.host.disk, nowSeconds: system.host.time.wallSeconds) { text in
             Terminal.write(text, to: .output)
         } writeError: { text in
             Terminal.write(text, to: .error)

@@ -122,13 +122,13 @@ struct ShellCommand: AsyncParsableCommand {
         }
         options.statements = execute.first
         options.stopsOnError = stopOnError
-        options.tellsElapsed = timing
+        options.showsElapsed = timing
         options.file = file.first
         if let keyspace { options.keyspace = keyspace }
         options.isTerminalForced = tty
         if let color = color ?? (alwaysColored ? true : nil) { options.isColored = color }
         if csv, json { throw ValidationError("--csv and --json cannot be combined.") }
-        options.form = csv ? .csv : json ? .json : .table
+        options.resultFormat = csv ? .csv : json ? .json : .table
         if escapeFormulas, !csv { throw ValidationError("--escape-formulas requires --csv") }
         options.escapesFormulas = escapeFormulas
         options.warnings += warnings

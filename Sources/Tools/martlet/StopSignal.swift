@@ -3,7 +3,7 @@ final class StopSignal: Sendable {
     enum Reason: Sendable {
         case stop
         /// Restart the node within this process.
-        case startAgain
+        case restart
         /// A fatal error: the process must exit with a failure status.
         case failure
     }

@@ -46,7 +46,7 @@ struct StressCommand: AsyncParsableCommand {
         }
         for note in stress.notes { Terminal.write("\(note)\n", to: .error) }
         if stress.plan.credentials == nil { stress.logIn(try LoginArguments.parse([]).find().credentials) }
-        let page: ReportFile? = try stress.page.map { path in try ReportFile(path) }
+        let page: ReportFile? = try stress.reportPath.map { path in try ReportFile(path) }
         let reports: [BenchReport] = try await measure(stress, page)
         if reports.contains(where: { stress.plan.ignoresErrors ? $0.isIncomplete : !$0.isClean }) { throw ExitCode(1) }
     }
@@ -59,11 +59,11 @@ struct StressCommand: AsyncParsableCommand {
         while true {
             if stress.threads == nil { Terminal.write("Running with \(threads) threads\n") }
             var program = BenchProgram(plan: stress.plan(threads: threads), target: stress.target)
-            program.page = page
+            program.reportFile = page
             program.stop = stop
             program.histogramLog = stress.histogramLog
             program.earlierReports = reports
-            program.tell = { line in _ = Terminal.write(line + "\n") }
+            program.logProgress = { line in _ = Terminal.write(line + "\n") }
             let report: BenchReport = try await program.run { results in
                 Terminal.write(results[0].contextText, to: .error)
                 return stress.printsSummary ? StressText.summary(results[0], names: stress.partNames) : ""
@@ -72,7 +72,7 @@ struct StressCommand: AsyncParsableCommand {
             let best: Double = reports.dropLast(2).map(\.requestsPerSecond).max() ?? 0
             let isBetter: Bool = reports.suffix(2).contains { $0.requestsPerSecond > best * Self.leastGain }
             threads = threads < 16 ? threads * 2 : threads * 3 / 2
-            guard stress.threads == nil, isBetter, threads <= stress.threadRange.upperBound, !stop.isWanted else {
+            guard stress.threads == nil, isBetter, threads <= stress.threadRange.upperBound, !stop.isRequested else {
                 return reports
             }
         }

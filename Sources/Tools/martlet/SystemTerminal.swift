@@ -33,12 +33,12 @@ final class SystemTerminal: ShellTerminal {
         Terminal.hasInput(withinMilliseconds: Int32(clamping: milliseconds))
     }
 
-    func ask(_ question: String, isSecret: Bool) -> String? {
-        Terminal.ask(question, isSecret: isSecret)
+    func prompt(_ question: String, isSecret: Bool) -> String? {
+        Terminal.prompt(question, isSecret: isSecret)
     }
 
     func edit(_ text: [UInt8], with command: String, on disk: any Disk) async throws -> (status: Int32, text: [UInt8]) {
-        let directory: String = try TemporaryDirectory.make()
+        let directory: String = try TemporaryDirectory.create()
         let path: String = directory + "/statement.cql"
         let result: Result<(status: Int32, text: [UInt8]), any Error> = Result {
             try SmallFiles.write(text, to: path, isPrivate: true)
@@ -110,6 +110,6 @@ struct SystemShellFiles: ShellFiles {
     }
 
     func isOpenToOthers(_ path: String) -> Bool {
-        SmallFiles.isOpenToOthers(path)
+        SmallFiles.isAccessibleToOtherUsers(path)
     }
 }

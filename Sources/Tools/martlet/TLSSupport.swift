@@ -33,7 +33,7 @@ enum TLSSupport {
         // The executable is .build-release/TRIPLE/release/martlet.
         let clone: [Substring] = (LocalProcess.ownProgram ?? "").split(separator: "/").dropLast(4)
         let script: String = "/" + (clone + ["tools", "build"]).joined(separator: "/")
-        OwnProcess.replace(with: script, arguments: ["tls", "--run"] + CommandLine.arguments.dropFirst())
+        CurrentProcess.replace(with: script, arguments: ["tls", "--run"] + CommandLine.arguments.dropFirst())
         return .unusable("this executable was built without TLS; run tools/build tls in the clone, and use the result")
     }
 

@@ -102,7 +102,7 @@ extension MemoryCluster {
     /// Imports everything below `/in`, and returns the failures.
     func failures(importing files: [String: [UInt8]]) async throws -> String {
         let disk = MemoryDisk(files)
-        let folders: [FileFolder] = try await FolderSearch.folders(["/in"], on: disk)
+        let folders: [SSTableFolder] = try await FolderSearch.folders(["/in"], on: disk)
         return try await TableImport(to: self, from: disk, nowSeconds: SampleTests.now).run(folders)
             .compactMap(\.failure).joined(separator: "\n")
     }

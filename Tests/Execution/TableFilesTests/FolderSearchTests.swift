@@ -10,7 +10,7 @@ import Testing
 
     private func found(_ files: [String], _ path: String) async throws -> [String] {
         let disk = MemoryDisk(Dictionary(uniqueKeysWithValues: files.map { ($0, [UInt8]()) }))
-        return try await FolderSearch.folders([path], on: disk).flatMap { $0.cassandra + $0.own.map(\.path) }
+        return try await FolderSearch.folders([path], on: disk).flatMap { $0.cassandra + $0.martlet.map(\.path) }
     }
 
     @Test(arguments: [
@@ -34,7 +34,7 @@ import Testing
             #expect(try await found(files, path) == ["\(night)/nb-1-big-Data.db"])
         }
         #expect(try await found(files + ["\(second)/night/nb-1-big-Data.db"], "/data").count == 2)
-        let problem = await #expect(throws: FileProblem.self) {
+        let problem = await #expect(throws: SSTableToolError.self) {
             try await found(files + ["\(second)/noon/nb-1-big-Data.db"], "/data")
         }
         #expect(problem?.description.contains("contains several snapshots") == true)
@@ -56,7 +56,7 @@ import Testing
 
     @Test func saysThatThereIsNothing() async throws {
         for path in ["/nowhere", "/data/notes.txt", "/data"] {
-            await #expect(throws: FileProblem.self) { try await found(["/data/notes.txt"], path) }
+            await #expect(throws: SSTableToolError.self) { try await found(["/data/notes.txt"], path) }
         }
     }
 
@@ -73,7 +73,7 @@ import Testing
         ] {
             var contents: [String: [UInt8]] = Dictionary(uniqueKeysWithValues: files.map { ("/t/\($0)", []) })
             contents["/t/nb_txn_compaction_5e770000-0000-11f1-8000-000000000001.log"] = Array((log + end).utf8)
-            let folders: [FileFolder] = try await FolderSearch.folders(["/t"], on: MemoryDisk(contents))
+            let folders: [SSTableFolder] = try await FolderSearch.folders(["/t"], on: MemoryDisk(contents))
             #expect(folders.flatMap(\.cassandra) == left.map { "/t/\($0)" })
         }
     }

@@ -81,7 +81,7 @@ import Testing
             schema:
                 "CREATE TABLE t (k int PRIMARY KEY, v text); ALTER TABLE t DROP v USING TIMESTAMP 5; ALTER TABLE t ADD v text;"
         )
-        try await (cluster as any ImportTarget).make(
+        try await (cluster as any ImportTarget).createTable(
             SchemaText("CREATE TABLE moved.t (k int PRIMARY KEY, \(column))", path: "").tables[0])
         guard column == "v text" else { return try await expectRefusal(files, "has a column v text") }
         #expect(try await values(files) == [[65]])
@@ -103,7 +103,7 @@ import Testing
             regulars: ["v": "UserType(moved,75,61:Int32Type,62:Int32Type)"], rows: File.row(File.cell(userValue)))
         let table: String = "CREATE TABLE moved.t (k int PRIMARY KEY, v frozen<u>);"
         let swapped: String = "CREATE TYPE moved.u (b int, a int);" + table
-        try await (cluster as any ImportTarget).make(SchemaText(swapped, path: "").tables[0])
+        try await (cluster as any ImportTarget).createTable(SchemaText(swapped, path: "").tables[0])
         for schema: String? in [nil, table, "CREATE TYPE u (a int, b int);" + table] {
             try await expectRefusal(file.files(schema: schema), "other fields")
         }

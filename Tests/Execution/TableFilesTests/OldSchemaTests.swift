@@ -42,7 +42,7 @@ import Testing
     @Test(arguments: [1, 1_000])
     func circularTypesAreRefused(count: Int) {
         let types: [String] = (0..<count).map { "CREATE TYPE moved.u\($0)(a frozen<u\(($0 + 1) % count)>);\n" }
-        #expect(throws: FileProblem.self) { try table(types.joined() + create("k int PRIMARY KEY")) }
+        #expect(throws: SSTableToolError.self) { try table(types.joined() + create("k int PRIMARY KEY")) }
     }
 
     @Test func aHiddenClusteringColumnAndIndexOptionsAreCorrected() throws {
@@ -61,7 +61,7 @@ import Testing
         let both = without.merging(second.files(generation: 2)) { $1 }
         #expect(try await cluster.failures(importing: both) == "")
         #expect(try await cluster.failures(importing: without) == "")
-        let program = FileProgram(disk: MemoryDisk(both), nowSeconds: 0, write: { _ in }, writeError: { _ in })
+        let program = SSTableTool(disk: MemoryDisk(both), nowSeconds: 0, write: { _ in }, writeError: { _ in })
         #expect(await program.run(.verify, ["/in"]) == 0)
     }
 }

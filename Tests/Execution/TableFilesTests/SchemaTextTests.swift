@@ -103,7 +103,7 @@ import Testing
 
     @Test func whatCannotBeReadIsNamed() {
         for text in ["CREATE TABLE a.b (", "CREATE TABLE a.b (k nothing PRIMARY KEY);", "'"] {
-            let problem = #expect(throws: FileProblem.self) { try SchemaText(text, path: "/x/schema.cql") }
+            let problem = #expect(throws: SSTableToolError.self) { try SchemaText(text, path: "/x/schema.cql") }
             #expect(problem?.description.hasPrefix("/x/schema.cql ") == true)
         }
     }

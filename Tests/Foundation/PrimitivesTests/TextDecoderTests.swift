@@ -61,7 +61,7 @@ import Testing
             try TextDecoder.decode(bytes)
         } throws: { error in
             guard let fault = error as? UndecodableText else { return false }
-            return fault.line == line && fault.column == column && fault.byte == byte && fault.likely == likely
+            return fault.line == line && fault.column == column && fault.byte == byte && fault.likelyEncoding == likely
         }
     }
 

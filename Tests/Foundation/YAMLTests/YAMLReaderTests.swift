@@ -38,7 +38,7 @@ import YAML
         ("a: 1\nb: [1, 2\n", 3), ("a: 1\na: 2\n", 2), ("a: *x\n", 1), ("a: 1\n\tb: 2\n", 2), ("a: b: c\n", 1),
     ])
     func aFaultNamesItsLine(_ text: String, _ line: Int) {
-        let fault = #expect(throws: YAMLFault.self) { try read(text) }
+        let fault = #expect(throws: YAMLSyntaxError.self) { try read(text) }
         #expect(fault?.line == line)
     }
 
@@ -46,7 +46,7 @@ import YAML
         (" a: 1\nb: 2\n", 2), ("a: 1\n---\nb: 2\n", 2), ("---\n---\nb: 2\n", 2), ("{a: 1}\n\nb: 2\n", 3),
     ])
     func whatFollowsTheDocumentIsRefusedWithItsLine(_ text: String, _ line: Int) {
-        let fault = #expect(throws: YAMLFault.self) { try read(text) }
+        let fault = #expect(throws: YAMLSyntaxError.self) { try read(text) }
         #expect(fault?.line == line)
     }
 
@@ -65,7 +65,7 @@ import YAML
         ("a: |\n  x = 1\n@\n", 3, "cannot start"), ("a: 1\n\u{1A}", 2, "control"), ("```yaml\na: 1\n", 1, "Markdown"),
     ])
     func aFaultNamesItsCause(_ text: String, _ line: Int, _ cause: String) throws {
-        let fault = try #require(throws: YAMLFault.self) { try read(text) }
+        let fault = try #require(throws: YAMLSyntaxError.self) { try read(text) }
         #expect(fault.line == line && fault.reason.contains(cause), "\(fault)")
     }
 
@@ -75,11 +75,11 @@ import YAML
             let name = "*a\(level - 1)"
             text += "a\(level): &a\(level) [\(Array(repeating: name, count: 10).joined(separator: ", "))]\n"
         }
-        #expect(throws: YAMLFault.self) { try read(text) }
+        #expect(throws: YAMLSyntaxError.self) { try read(text) }
     }
 
     @Test func deepNestingIsRefused() {
-        #expect(throws: YAMLFault.self) {
+        #expect(throws: YAMLSyntaxError.self) {
             try read(String(repeating: "[", count: 100_000) + String(repeating: "]", count: 100_000))
         }
     }

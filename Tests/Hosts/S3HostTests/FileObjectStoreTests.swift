@@ -44,7 +44,7 @@ import Testing
             let store = FileObjectStore(root: fixture.folder + "/store", host: fixture.host)
             try await store.put("a/b/c", [1])
             try await store.beginUpload("a/d", byteCount: 1).abort()
-            #expect(!SmallFiles.isOpenToOthers(fixture.folder + "/store/a/b/c"))
+            #expect(!SmallFiles.isAccessibleToOtherUsers(fixture.folder + "/store/a/b/c"))
             #expect(await refusal { try await store.list("../") } != "")
             try await store.delete("a/b/c")
             #expect(try await fixture.host.disk.list(fixture.folder + "/store").isEmpty)

@@ -37,7 +37,7 @@ struct S3Fixture: Sendable {
     static func run(_ body: (S3Fixture) async throws -> Void) async throws {
         let system = OperatingSystem(loopCount: 1)
         let (host, server, time) = (system.host, LoopbackServer(), SteppedTime())
-        let folder: String = try TemporaryDirectory.make()
+        let folder: String = try TemporaryDirectory.create()
         do {
             try await host.disk.createDirectory(folder + "/.aws")
             let address = SocketAddress(host: [127, 0, 0, 1], port: 0)

@@ -12,9 +12,9 @@ import Testing
 
     @Test func theOneThatWasNotNeededForTheLongestTimeGoesFirst() {
         let cache = StatementCache()
-        for number in 0..<StatementCache.limit { cache.keep(statement("\(number)"), text: "\(number)", keyspace: nil) }
+        for number in 0..<StatementCache.limit { cache.insert(statement("\(number)"), text: "\(number)", keyspace: nil) }
         #expect(cache.find("0", keyspace: nil) != nil)
-        cache.keep(statement("new"), text: "new", keyspace: nil)
+        cache.insert(statement("new"), text: "new", keyspace: nil)
         #expect(cache.count == StatementCache.limit)
         #expect(cache.find("0", keyspace: nil) != nil)
         #expect(cache.find("1", keyspace: nil) == nil)
@@ -23,7 +23,7 @@ import Testing
 
     @Test func aTextMeansAnotherStatementInAnotherKeyspace() {
         let cache = StatementCache()
-        cache.keep(statement("SELECT"), text: "SELECT", keyspace: "a")
+        cache.insert(statement("SELECT"), text: "SELECT", keyspace: "a")
         #expect(cache.find("SELECT", keyspace: "a") != nil)
         #expect(cache.find("SELECT", keyspace: "b") == nil)
     }

@@ -43,7 +43,7 @@ private struct NoSockets: Network {
     }
 
     @Test func dataIsThereWhenADirectoryIsOpenedAgain() async throws {
-        let directory: String = try TemporaryDirectory.make()
+        let directory: String = try TemporaryDirectory.create()
         try await EmbeddedNode.withNode(in: directory) { try await write("kept", through: try await $0.connect()) }
         let found = try await EmbeddedNode.withNode(in: directory) { try await values(try await $0.connect()) }
         #expect(found == ["kept"])

@@ -14,7 +14,7 @@ import Testing
     func holdWhatTheirNodeAnswered(format: String) async throws {
         let disk = MemoryDisk(Samples.files)
         let cluster = MemoryCluster()
-        let folders: [FileFolder] = try await FolderSearch.folders([format], on: disk)
+        let folders: [SSTableFolder] = try await FolderSearch.folders([format], on: disk)
         // Taking them in again changes nothing, also in another order.
         for folders in [folders, folders.reversed()] {
             for outcome in try await TableImport(to: cluster, from: disk, nowSeconds: SampleTests.now).run(folders) {

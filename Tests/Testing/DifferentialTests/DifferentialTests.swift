@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: 1...3) func answersAreThoseOfTheModel(seed: UInt64) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: false).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.queryCount > 300)
     }
 
@@ -24,7 +24,7 @@ import Testing
         var run = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasViews = true
         let report = try run.report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.queryCount > 300)
     }
 
@@ -32,27 +32,27 @@ import Testing
         var run: DifferentialRun = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasChanges = true
         let report: DifferentialRun.Report = try run.report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test(arguments: 1...3) func searchesFindWhatTheModelFinds(seed: UInt64) throws {
         var run = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasSearch = true
         let report = try run.report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.queryCount > 300)
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone), arguments: [Plant.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
-    func everyPlantedBugOfSearchesIsFound(plant: Plant) throws {
-        defer { Plant.active = nil }
+    @Test(.enabled(if: isAlone), arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
+    func everyPlantedBugOfSearchesIsFound(plant: InjectedBug) throws {
+        defer { InjectedBug.active = nil }
         for seed: UInt64 in 1...50 {
             var run = DifferentialRun(seed: seed, usesSwitches: true)
-            (run.shrinks, run.hasSearch, Plant.active) = (false, true, plant)
-            if try run.report().isGood { continue }
-            Plant.active = nil
-            #expect(try run.report().isGood, "seed \(seed) also fails without the planted bug")
+            (run.shrinks, run.hasSearch, InjectedBug.active) = (false, true, plant)
+            if try run.report().hasPassed { continue }
+            InjectedBug.active = nil
+            #expect(try run.report().hasPassed, "seed \(seed) also fails without the planted bug")
             return
         }
         Issue.record("\(plant.rawValue) was not found")
@@ -60,22 +60,22 @@ import Testing
 
     @Test(.enabled(if: isAlone), arguments: 4...9) func answersAreThoseOfTheModelUnderSwitches(seed: UInt64) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: true).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     /// Each seed is the first that finds its bug: `tools/simulate --differential --no-shrink --plant NAME --seeds 50`.
     @Test(
         .enabled(if: isAlone),
-        arguments: [(Plant.stopRowReadEarly, UInt64(13)), (.digestOmitsCells, 3), (.indexCountsDuplicates, 16)])
-    func everyPlantedBugOfTheReadPathsIsFound(plant: Plant, firstSeed: UInt64) throws {
-        defer { Plant.active = nil }
+        arguments: [(InjectedBug.stopRowReadEarly, UInt64(13)), (.digestOmitsCells, 3), (.indexCountsDuplicates, 16)])
+    func everyPlantedBugOfTheReadPathsIsFound(plant: InjectedBug, firstSeed: UInt64) throws {
+        defer { InjectedBug.active = nil }
         for seed in firstSeed..<(firstSeed + 50) {
             var run = DifferentialRun(seed: seed, usesSwitches: true)
             run.shrinks = false
-            Plant.active = plant
-            if try run.report().isGood { continue }
-            Plant.active = nil
-            #expect(try run.report().isGood, "seed \(seed) also fails without the planted bug")
+            InjectedBug.active = plant
+            if try run.report().hasPassed { continue }
+            InjectedBug.active = nil
+            #expect(try run.report().hasPassed, "seed \(seed) also fails without the planted bug")
             return
         }
         Issue.record("\(plant.rawValue) was not found")

@@ -18,7 +18,7 @@ import Testing
         var plan = BenchPlan(.read)
         try plan.setTarget("a,b:1,[::1]:2")
         #expect(plan.host == "a" && plan.port == 9_042)
-        #expect(plan.others.map(\.host) == ["b", "::1"] && plan.others.map(\.port) == [1, 2])
+        #expect(plan.otherTargets.map(\.host) == ["b", "::1"] && plan.otherTargets.map(\.port) == [1, 2])
         #expect(throws: BenchError.self) { try plan.setTarget("a,") }
     }
 
@@ -27,7 +27,7 @@ import Testing
         try plan.setTarget("127.0.0.2:1,127.0.0.3,other")
         try plan.setTarget("127.0.0.2,127.0.0.3:1,other", ports: ["127.0.0.2": 24_042, "127.0.0.3": 24_042])
         #expect(plan.host == "127.0.0.2" && plan.port == 24_042)
-        #expect(plan.others.map(\.port) == [1, 9_042])
+        #expect(plan.otherTargets.map(\.port) == [1, 9_042])
     }
 
     @Test(arguments: ["", ":9042", "host:", "host:0", "host:65536", "host:x", "[::1", "[::1]9042", "[]:1"])

@@ -11,7 +11,7 @@ import Testing
             workload: "read", settings: [(name: "connections", value: "8"), (name: "consistency", value: "ONE")],
             requestCount: requests, errorCount: failures.reduce(0) { $0 + $1.count }, missingCount: 0, backlog: 0,
             failures: failures, latencies: latencies,
-            used: TimeUsed(elapsedNanoseconds: 2_000_000_000, serverNanoseconds: 3_000_000, clientNanoseconds: nil))
+            used: ResourceUsage(elapsedNanoseconds: 2_000_000_000, serverNanoseconds: 3_000_000, clientNanoseconds: nil))
     }
 
     @Test func ratesAreOfTheTimeThatWasTaken() {
@@ -71,7 +71,7 @@ import Testing
                 serverProcessors: 0.25)
         ]
         report.percentiles = [(50, 10), (99.9, 40)]
-        report.surroundings = BenchReport.Surroundings(
+        report.environment = BenchReport.RunEnvironment(
             startedMilliseconds: 7, target: "a:1", machine: "m", processorCount: 2, threadCount: 1)
         #expect(report.json.contains(#""series":[[1.0,500.0,0.5,10.0,30.0,40.0,100.0,0.25,null]]"#))
         #expect(report.json.contains(#""percentiles":[[50.0000,10.0],[99.9000,40.0]]"#))

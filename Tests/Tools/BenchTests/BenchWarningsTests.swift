@@ -41,12 +41,12 @@ import Testing
         var plan = BenchPlan(.mixed)
         (plan.rate, plan.extent) = (rate, .requests(1_000))
         var report: BenchReport = BenchReportTests.report()
-        (report.requestCount, report.used) = (1_000, TimeUsed(elapsedNanoseconds: 10_100_000_000))
+        (report.requestCount, report.used) = (1_000, ResourceUsage(elapsedNanoseconds: 10_100_000_000))
         #expect(BenchWarnings.ofResult(report, plan).joined().contains("rate was not reached") == isMissed)
     }
 
     @Test func aSaturatedClientOrMachineIsNamed() {
-        let used = TimeUsed(elapsedNanoseconds: 100, serverNanoseconds: 100, clientNanoseconds: 95)
+        let used = ResourceUsage(elapsedNanoseconds: 100, serverNanoseconds: 100, clientNanoseconds: 95)
         #expect(BenchWarnings.bottlenecks(used, threadCount: 2, processorCount: 4).isEmpty)
         #expect(BenchWarnings.bottlenecks(used, threadCount: 1, processorCount: 4).joined().hasPrefix("The client"))
         #expect(BenchWarnings.bottlenecks(used, threadCount: 2, processorCount: 2).joined().hasPrefix("The CPUs"))
@@ -57,8 +57,8 @@ import Testing
         var plan = BenchPlan(.mixed)
         try plan.setLevels(level)
         var report: BenchReport = BenchReportTests.report()
-        (report.setup, report.verified) = (setup(["east": 3]), Findings())
-        report.verified?.oldCount = 1
+        (report.setup, report.verified) = (setup(["east": 3]), VerificationCounts())
+        report.verified?.staleCount = 1
         #expect(BenchWarnings.ofResult(report, plan).count == count)
     }
 }

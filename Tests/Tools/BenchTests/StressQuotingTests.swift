@@ -24,6 +24,6 @@ import Testing
     }
 
     @Test func aShareMayHaveAUnit() throws {
-        #expect(try ShareDistribution("fixed(1)/10M") == ShareDistribution("fixed(1)/10000000"))
+        #expect(try RatioDistribution("fixed(1)/10M") == RatioDistribution("fixed(1)/10000000"))
     }
 }

@@ -15,7 +15,7 @@ import Testing
         let stress = try plan("write n=1M cl=QUORUM -rate threads=50 -node 10.0.0.1,10.0.0.2 -port native=9142")
         #expect(stress.plan.extent == .requests(1_000_000))
         #expect("\(stress.plan.consistency)" == "QUORUM")
-        #expect(stress.plan.population == .inTurn(1...1_000_000, wraps: true))
+        #expect(stress.plan.population == .sequential(1...1_000_000, wraps: true))
         #expect(stress.plan.profiles[0].table == "standard1" && stress.plan.profiles[0].keyspace == "keyspace1")
         #expect(stress.target == "10.0.0.1:9142,10.0.0.2:9142")
         #expect(stress.threads == 50 && stress.notes.isEmpty)

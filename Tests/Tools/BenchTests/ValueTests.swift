@@ -46,10 +46,10 @@ import Testing
     }
 
     @Test func sharesAreFromNothingToAll() throws {
-        #expect(try ShareDistribution("fixed(1)/4").value(9) == 0.25)
-        #expect(try ShareDistribution("uniform(5..10) / 5").value(0) == 1)
-        #expect(throws: BenchError.self) { try ShareDistribution("fixed(1)") }
-        #expect(throws: BenchError.self) { try ShareDistribution("fixed(1)/0") }
+        #expect(try RatioDistribution("fixed(1)/4").value(9) == 0.25)
+        #expect(try RatioDistribution("uniform(5..10) / 5").value(0) == 1)
+        #expect(throws: BenchError.self) { try RatioDistribution("fixed(1)") }
+        #expect(throws: BenchError.self) { try RatioDistribution("fixed(1)/0") }
     }
 }
 

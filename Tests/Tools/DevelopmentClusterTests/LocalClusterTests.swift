@@ -32,7 +32,7 @@ private final class FakeProcesses: NodeProcesses {
 
     func commandLine(of process: Int32) -> [String]? { state.withLock { $0.lines[process] } }
 
-    func hasEnded(_ process: Int32) -> Bool {
+    func hasExited(_ process: Int32) -> Bool {
         state.withLock { state in
             guard state.lines[process] == nil else { return false }
             defer { state.lingeringCount = max(0, state.lingeringCount - 1) }

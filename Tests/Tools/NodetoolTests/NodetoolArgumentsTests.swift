@@ -7,7 +7,7 @@ import Testing
         do throws(NodetoolArguments.Fault) {
             _ = try NodetoolArguments(arguments)
             return nil
-        } catch { return error.words }
+        } catch { return error.message }
     }
 
     private func command(_ name: String) throws -> NodetoolCommand { try #require(NodetoolCommand.named(name)) }
@@ -55,8 +55,8 @@ import Testing
 
     @Test func checksTheNodeUnlessThatIsSwitchedOffInPlainWords() throws {
         let checked = try NodetoolArguments(["--ssl", "--cafile", "a.pem", "status"])
-        #expect(checked.usesTLS && checked.trustFile == "a.pem" && !checked.trustsAnybody)
-        #expect(try NodetoolArguments(["status", "--ssl", "--insecure-no-verify"]).trustsAnybody)
+        #expect(checked.usesTLS && checked.trustFile == "a.pem" && !checked.skipsVerification)
+        #expect(try NodetoolArguments(["status", "--ssl", "--insecure-no-verify"]).skipsVerification)
         #expect(try !NodetoolArguments(["status"]).usesTLS)
         let own = try NodetoolArguments(["--ssl", "--cert", "me.pem", "--key=me.key", "status"])
         #expect(own.certificateFile == "me.pem" && own.keyFile == "me.key")
@@ -114,12 +114,12 @@ import Testing
     @Test func takesWhatCassandrasToolTakesAndSaysWhatChangesNothing() throws {
         let status = try NodetoolArguments(["-Dcom.sun.jndi.rmiURLParsing=legacy", "status", "-r"])
         #expect(
-            status.remarks == [
+            status.warnings == [
                 "-Dcom.sun.jndi.rmiURLParsing=legacy is ignored: it is a JVM option.",
                 "-r has no effect: Nodes are always shown by IP address.",
             ])
         let repair = try NodetoolArguments(["repair", "-local", "-tr", "-pl", "-os", "-iuk", "-skip-paxos", "ks"])
-        #expect(repair.flags.first == "-local" && repair.remarks.count == 5 && repair.operands == ["ks"])
+        #expect(repair.flags.first == "-local" && repair.warnings.count == 5 && repair.operands == ["ks"])
     }
 
     @Test func knowsWhetherItWasToldWhereToAsk() throws {

@@ -51,7 +51,7 @@ private struct Run: Equatable, Sendable {
     private let world = SimulatedWorld(seed: 1)
 
     private func run(
-        _ arguments: String..., nearby: [NodetoolProgram.Place] = [], person: NodetoolPerson = NodetoolPerson(),
+        _ arguments: String..., nearby: [NodetoolProgram.LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(),
         isTerminal: Bool = true,
         answer: (@Sendable (HTTPRequest) -> [UInt8])? = nil
     ) throws -> Run {
@@ -157,8 +157,8 @@ private struct Run: Equatable, Sendable {
     }
 
     @Test func takesThePortOfANodeOfTheClusterNearbyUnlessOneIsGiven() throws {
-        let nearby: [NodetoolProgram.Place] = ["127.0.0.2", "127.0.0.3"].map {
-            NodetoolProgram.Place(host: $0, port: 24_199)
+        let nearby: [NodetoolProgram.LocalAdminEndpoint] = ["127.0.0.2", "127.0.0.3"].map {
+            NodetoolProgram.LocalAdminEndpoint(host: $0, port: 24_199)
         }
         let unnamed: Run = try run("status", nearby: nearby)
         #expect(unnamed.errors.contains(" 127.0.0.2:24199: connection refused"))
@@ -185,7 +185,7 @@ private struct Run: Equatable, Sendable {
 
     @Test func asksWhoItIsWhenTheNodeWantsToKnow() throws {
         let asked = RequestLog()
-        let person = NodetoolPerson { question, isSecret in
+        let person = NodetoolCredentials { question, isSecret in
             asked.all.withLock { $0.append(HTTPRequest(method: question, path: "/\(isSecret)")) }
             return isSecret ? "secret" : "anna"
         }
@@ -197,13 +197,13 @@ private struct Run: Equatable, Sendable {
     }
 
     @Test func takesNameAndPasswordOfTheEnvironment() throws {
-        let person = NodetoolPerson(user: "anna", password: "secret")
+        let person = NodetoolCredentials(user: "anna", password: "secret")
         let locked: @Sendable (HTTPRequest) -> [UInt8] = NodetoolProgramTests.locked
         #expect(try run("version", person: person, answer: locked).status == 0)
         #expect(try run("-u", "anna", "version", person: person, answer: locked).asked == ["GET /version"])
         // It is not the password of others.
         #expect(try run("-u", "bob", "version", person: person, answer: locked).asked == [])
-        let wrong: Run = try run("version", person: NodetoolPerson(user: "anna", password: "x"), answer: locked)
+        let wrong: Run = try run("version", person: NodetoolCredentials(user: "anna", password: "x"), answer: locked)
         #expect(wrong.status == 1 && wrong.errors == "nodetool: The username or password is incorrect.\n")
     }
 

@@ -168,7 +168,7 @@ import Testing
 
                 """)
         report.nodes = [node(1, "1.1", 2)]
-        report.goesOnAt = "2026-01-02 03:04"
+        report.switchTime = "2026-01-02 03:04"
         #expect(
             UpgradeText.text(report, withPorts: false).hasSuffix(
                 """
@@ -177,7 +177,7 @@ import Testing
                 After that, rollback is impossible.
 
                 """))
-        (report.written, report.goesOnAt) = (2, nil)
+        (report.written, report.switchTime) = (2, nil)
         #expect(
             UpgradeText.text(report, withPorts: false).hasSuffix(
                 """
@@ -329,6 +329,6 @@ import Testing
         (3 << 39, "1.5 TiB"), (Int.max, "8388608 TiB"),
     ])
     func bytesHaveAUnit(count: Int, text: String) {
-        #expect(FigureText.byteCount(count) == text)
+        #expect(NumberText.byteCount(count) == text)
     }
 }

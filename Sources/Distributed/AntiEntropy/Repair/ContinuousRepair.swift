@@ -88,7 +88,7 @@ package final class ContinuousRepair: Sendable {
 
     private let parts: Parts
     private let startedAtSeconds: Int64
-    private let cuts = RepairCuts()
+    private let cuts = RepairFlushTimes()
     private let tick: Duration
     private let shared: Mutex<Shared>
 
@@ -300,14 +300,14 @@ package final class ContinuousRepair: Sendable {
     // MARK: Verifying
 
     /// - Parameter cuts: lets ranges that are repaired in quick succession share a flush.
-    private func verify(_ target: RepairTarget, _ cuts: RepairCuts? = nil) async {
+    private func verify(_ target: RepairTarget, _ cuts: RepairFlushTimes? = nil) async {
         let cancellation = RepairCancellation()
         shared.withLock { shared in
             shared.running = target
             shared.cancellation = cancellation
         }
         let session = RepairSession(
-            target, RepairManner(), local: parts.local, messenger: parts.messenger, host: parts.host,
+            target, RepairStrategy(), local: parts.local, messenger: parts.messenger, host: parts.host,
             loop: parts.host.loops[0], cuts: cuts, cancellation: cancellation
         ) { [self] counts, _ in shared.withLock { $0.counters.counts.add(counts) } }
         var failure: RepairFailure?
@@ -358,7 +358,7 @@ package final class ContinuousRepair: Sendable {
                 let verified: Int64 = parts.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
                 let isMissed: Bool = target.range.tokens.map { parts.missed.contains(table.id, $0) } ?? false
                 var state: RangeStatus.State = schedule.isDue(verified, now) ? .due : .current
-                let made: Int64 = table.madeAtSeconds ?? startedAtSeconds
+                let made: Int64 = table.createdAtSeconds ?? startedAtSeconds
                 if schedule.isOverdue(verified, madeAtSeconds: made, now) { state = .overdue }
                 if isMissed { state = .missed }
                 if running?.table.id == table.id, let part = running?.range,
@@ -369,8 +369,8 @@ package final class ContinuousRepair: Sendable {
                 found.append(
                     RangeStatus(
                         keyspace: table.keyspace, table: table.name, range: target.range,
-                        verifiedAtSeconds: watermark == TokenSeconds.never ? nil : verified,
-                        watermarkSeconds: watermark == TokenSeconds.never ? nil : watermark, isMissed: isMissed,
+                        verifiedAtSeconds: watermark == TokenTimeMap.never ? nil : verified,
+                        watermarkSeconds: watermark == TokenTimeMap.never ? nil : watermark, isMissed: isMissed,
                         state: state, waitsFor: target.replicas.filter { !parts.liveness.isAlive($0) }))
             }
         }

@@ -13,11 +13,11 @@ package struct LeafGrid: Hashable, Sendable {
     package static let partitionsPerLeaf = 32
     /// The maximum number of leaves per token range.
     package static let leafLimit = 1 << 15
-    package static let deepest: UInt8 = 48
+    package static let maximumDepth: UInt8 = 48
 
     package init(tokens: ClosedRange<Token>, depth: UInt8) {
         self.tokens = tokens
-        self.depth = min(depth, LeafGrid.deepest)
+        self.depth = min(depth, LeafGrid.maximumDepth)
     }
 
     private var shift: UInt64 { 64 - UInt64(depth) }
@@ -50,8 +50,8 @@ package struct LeafGrid: Hashable, Sendable {
         let share: Double = max(0x1p-60, Double(tokens.upperBound.ordinal - tokens.lowerBound.ordinal) * 0x1p-64)
         let wanted: Double = max(1, partitionCount / Double(partitionsPerLeaf)) / share
         var depth: UInt8 = 0
-        while depth < deepest, Double(1 << UInt64(depth)) < wanted { depth += 1 }
-        if let known, known <= deepest, known + 2 >= depth, known <= depth + 2 { depth = known }
+        while depth < maximumDepth, Double(1 << UInt64(depth)) < wanted { depth += 1 }
+        if let known, known <= maximumDepth, known + 2 >= depth, known <= depth + 2 { depth = known }
         var grid = LeafGrid(tokens: tokens, depth: depth)
         while grid.depth > 0, grid.leafCount > UInt64(leafLimit) {
             grid = LeafGrid(tokens: tokens, depth: grid.depth - 1)

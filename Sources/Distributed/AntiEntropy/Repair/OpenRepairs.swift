@@ -20,7 +20,7 @@ final class OpenRepairs: Sendable {
 
     private struct Key: Hashable {
         let coordinator: NodeID
-        let place: RepairPlace
+        let place: RepairScope
         let session: UInt64?
     }
 
@@ -29,7 +29,7 @@ final class OpenRepairs: Sendable {
 
     private let repairs = Mutex<[Key: Repair]>([:])
 
-    func begin(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
+    func begin(_ place: RepairScope, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
         repairs.withLock { repairs in
             if repairs.count >= OpenRepairs.countLimit {
                 let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
@@ -44,7 +44,7 @@ final class OpenRepairs: Sendable {
     }
 
     /// Records that rows are compared in a subrange.
-    func noteRows(in part: RepairPlace, of coordinator: NodeID) {
+    func noteRows(in part: RepairScope, of coordinator: NodeID) {
         repairs.withLock { repairs in
             let keys: [Key] = repairs.keys.filter { key in
                 key.coordinator == coordinator && key.place.table == part.table
@@ -54,7 +54,7 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func repair(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?) -> Repair? {
+    func repair(_ place: RepairScope, of coordinator: NodeID, session: UInt64?) -> Repair? {
         repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] }
     }
 
@@ -67,7 +67,7 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func end(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?) {
+    func end(_ place: RepairScope, of coordinator: NodeID, session: UInt64?) {
         repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] = nil }
     }
 }

@@ -30,15 +30,15 @@ package final class PurgeHolds: Sendable {
 
     private let tables = Mutex<[UUID: Holds]>([:])
     /// For each table, when its last lease expires.
-    private let expiries: TokenSecondsRecord
+    private let expiries: TokenTimeRecord
 
-    private init(_ expiries: TokenSecondsRecord) {
+    private init(_ expiries: TokenTimeRecord) {
         self.expiries = expiries
     }
 
     /// Loads the leases from before the restart. Must be called on loop 0.
     static func open(directory: String, disk: any Disk) async -> PurgeHolds {
-        PurgeHolds(await TokenSecondsRecord.open(name: "purge-holds", magic: magic, directory: directory, disk: disk))
+        PurgeHolds(await TokenTimeRecord.open(name: "purge-holds", magic: magic, directory: directory, disk: disk))
     }
 
     /// Holds a table until `end` is called. Holds nest.
@@ -55,7 +55,7 @@ package final class PurgeHolds: Sendable {
 
     /// Grants, renews or, with nil, ends the lease of an import. Durable on return. Must be called on loop 0.
     func setLease(_ table: UUID, holder: UUID, untilSeconds: Int64?, nowSeconds: Int64) async throws(MetadataError) {
-        let stored: Int64 = expiries[table]?.seconds(of: .minimum) ?? TokenSeconds.never
+        let stored: Int64 = expiries[table]?.seconds(of: .minimum) ?? TokenTimeMap.never
         let last: Int64? = tables.withLock { tables in
             var leases: [UUID: Int64] = tables[table]?.leases ?? [PurgeHolds.formerHolders: stored]
             leases[holder] = untilSeconds
@@ -63,7 +63,7 @@ package final class PurgeHolds: Sendable {
             tables[table]?.generation += 1
             return leases.values.filter { PurgeHolds.isValid($0, nowSeconds: nowSeconds) }.max()
         }
-        expiries.change(table) { $0.set(.minimum ... .maximum, to: last ?? TokenSeconds.never) }
+        expiries.change(table) { $0.set(.minimum ... .maximum, to: last ?? TokenTimeMap.never) }
         try await expiries.save()
     }
 

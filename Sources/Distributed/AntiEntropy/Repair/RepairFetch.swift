@@ -21,7 +21,7 @@ struct RepairFetch: Sendable {
             return try await messenger.request(.repairFetch, request.encoded(), to: node, timeout: timeout)
         } catch {
             // Only replicas that support `repairFetchPart` reject with this code.
-            guard case .refused(_, let code, _) = error, code == RepairReplica.refusesTooLarge else { throw error }
+            guard case .refused(_, let code, _) = error, code == RepairReplica.tooLargeCode else { throw error }
         }
         guard let first = request.entries.first, first.unitCount == 1 else { return [] }
         let body: [UInt8] = FetchRequest(table: request.table, entries: [first]).encoded()
@@ -29,7 +29,7 @@ struct RepairFetch: Sendable {
             if let answer = try await parts(of: body) { return answer }
         }
         throw MessageFailure.refused(
-            node, code: RepairReplica.refusesFailure, reason: "A very large row keeps changing while it is fetched")
+            node, code: RepairReplica.failureCode, reason: "A very large row keeps changing while it is fetched")
     }
 
     /// Fetches a response in parts. Returns nil if the row changed between them.
@@ -65,12 +65,12 @@ struct RepairFetch: Sendable {
     private static func checksum(_ bytes: [UInt8]) -> UInt32 { Checksum.crc32c(bytes.span.bytes, seed: 0) }
 }
 
-extension UnitEntry {
+extension RowFetchEntry {
     var unitCount: Int { rows.count + (hasHead ? 1 : 0) }
 
     /// One entry for each of its units, in order.
-    var units: [UnitEntry] {
-        let head: [UnitEntry] = hasHead ? [UnitEntry(token: token, key: key, hasHead: true, rows: [])] : []
-        return head + rows.map { UnitEntry(token: token, key: key, hasHead: false, rows: [$0]) }
+    var units: [RowFetchEntry] {
+        let head: [RowFetchEntry] = hasHead ? [RowFetchEntry(token: token, key: key, hasHead: true, rows: [])] : []
+        return head + rows.map { RowFetchEntry(token: token, key: key, hasHead: false, rows: [$0]) }
     }
 }

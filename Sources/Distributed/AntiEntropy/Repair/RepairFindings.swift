@@ -44,7 +44,7 @@ package struct RepairFindings: Hashable, Sendable {
     /// Adds the differences of one page of a range.
     ///
     /// - Parameter isFirst: whether the range had no differences before.
-    package mutating func add(_ differences: [UnitDifference], in target: RepairTarget, isFirst: Bool) {
+    package mutating func add(_ differences: [RowDifference], in target: RepairTarget, isFirst: Bool) {
         let index: Int = tables.lastIndex { $0.table.id == target.table.id } ?? tables.count
         if index == tables.count { tables.append(DifferingTable(table: target.table)) }
         var table: DifferingTable = tables[index]
@@ -68,7 +68,7 @@ package struct RepairFindings: Hashable, Sendable {
     }
 
     private static func count(
-        _ differences: [UnitDifference], _ replicas: [NodeID], into nodes: inout [NodeID: Disagreement]
+        _ differences: [RowDifference], _ replicas: [NodeID], into nodes: inout [NodeID: Disagreement]
     ) {
         for difference in differences {
             for (node, hash) in zip(replicas, difference.hashes) {

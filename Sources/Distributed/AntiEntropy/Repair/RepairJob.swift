@@ -107,10 +107,10 @@ package final class RepairJob: Sendable {
     private static let planLimit: Int = 256
 
     package let id: UUID
-    private let manner: RepairManner
+    private let manner: RepairStrategy
     private let state: Mutex<State>
     private let cancellation = RepairCancellation()
-    private let cuts = RepairCuts()
+    private let cuts = RepairFlushTimes()
     private let parts: RepairCoordinator.Parts
     private let startedAtNanoseconds: UInt64
     /// Called for each range when it has finished.
@@ -122,7 +122,7 @@ package final class RepairJob: Sendable {
         ended: @escaping @Sendable (RepairedRange) async -> Void
     ) {
         self.id = id
-        self.manner = options.manner
+        self.manner = options.repairStrategy
         self.parts = parts
         self.ended = ended
         self.startedAtNanoseconds = parts.host.time.monotonicNanoseconds
@@ -255,7 +255,7 @@ package final class RepairJob: Sendable {
             }
             if failure == .cancelled { return }
             state.report.failedRangeCount += 1
-            let words: String = failure.words(parts.name)
+            let words: String = failure.message(parts.name)
             state.report.obstacles.note(failure, words)
             if state.report.failures.count < RepairReport.failureLimit {
                 state.report.failures.append(

@@ -7,7 +7,7 @@ package import Storage
 /// The table and token range that a repair step covers.
 ///
 ///     place := table (16) · first token i64 · last token i64
-package struct RepairPlace: Hashable, Sendable {
+package struct RepairScope: Hashable, Sendable {
     package var table: UUID
     package var tokens: ClosedRange<Token>
 
@@ -51,12 +51,12 @@ extension HashFrame {
 ///                                                          · [watermark i64]
 ///     leaves  := place · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
 ///                                                          · count u32 · (low u64 · high u64 · units u64)*
-///     units   := place · frame · has mark u8 · [mark]    → a page of hashes (`UnitPage`)
+///     units   := place · frame · has mark u8 · [mark]    → a page of hashes (`RowHashPage`)
 ///     fetch   := table (16) · (entry)*                   → truncation i64 · (fragment)*, for the first entries
 ///     apply   := table (16) · span · (fragment)*         → nothing
 ///     mark    := place · watermark i64 · cut i64
 ///                · final u8 · count u8 · node (16)*
-///                · [session u64]                         → `RepairReplica.MarkAnswer` u8
+///                · [session u64]                         → `RepairReplica.MarkResponse` u8
 ///     frame := now i64 · purge i64       fragment := u32 length · mutation       span: `TruncationSpan`
 ///     entry := token i64 · key (u16 length · bytes) · head u8 · rows: u16 count · (u32 length · clustering)*
 package enum RepairMessage {
@@ -101,14 +101,14 @@ package struct CutRequest: Equatable, Sendable {
         case table
     }
 
-    package var place: RepairPlace
+    package var place: RepairScope
     package var extent: Extent
     /// Distinguishes one coordinator's repairs of the same range; nil from older releases.
     var session: UInt64?
     /// Whether neither rows nor a mark will follow. Sent only with a session.
     var isPreview: Bool
 
-    package init(place: RepairPlace, extent: Extent, session: UInt64? = nil, isPreview: Bool = false) {
+    package init(place: RepairScope, extent: Extent, session: UInt64? = nil, isPreview: Bool = false) {
         self.isPreview = isPreview
         self.session = session
         self.place = place
@@ -128,7 +128,7 @@ package struct CutRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairPlace(from: &reader)
+        self.place = try RepairScope(from: &reader)
         let offset: Int = reader.offset
         guard let extent = Extent(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: offset, what: "an unknown extent of a cut")
@@ -141,12 +141,12 @@ package struct CutRequest: Equatable, Sendable {
 
 /// A request for the hashes of leaves.
 package struct LeavesRequest: Equatable, Sendable {
-    package var place: RepairPlace
+    package var place: RepairScope
     package var depth: UInt8
     package var frame: HashFrame
     package var mode: HashMode
 
-    package init(place: RepairPlace, depth: UInt8, frame: HashFrame, mode: HashMode) {
+    package init(place: RepairScope, depth: UInt8, frame: HashFrame, mode: HashMode) {
         self.place = place
         self.depth = depth
         self.frame = frame
@@ -164,7 +164,7 @@ package struct LeavesRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairPlace(from: &reader)
+        self.place = try RepairScope(from: &reader)
         self.depth = try reader.readUInt8()
         self.frame = try HashFrame(from: &reader)
         guard let mode = HashMode(rawValue: try reader.readUInt8()) else {
@@ -209,13 +209,13 @@ extension HashedLeaves {
 }
 
 /// A request for the hashes of units, which are rows and partition heads.
-package struct UnitsRequest: Equatable, Sendable {
-    package var place: RepairPlace
+package struct RowHashesRequest: Equatable, Sendable {
+    package var place: RepairScope
     package var frame: HashFrame
     /// Where the previous page ended.
     package var mark: ReadMark?
 
-    package init(place: RepairPlace, frame: HashFrame, after mark: ReadMark? = nil) {
+    package init(place: RepairScope, frame: HashFrame, after mark: ReadMark? = nil) {
         self.place = place
         self.frame = frame
         self.mark = mark
@@ -232,7 +232,7 @@ package struct UnitsRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairPlace(from: &reader)
+        self.place = try RepairScope(from: &reader)
         self.frame = try HashFrame(from: &reader)
         self.mark = try reader.readUInt8() == 0 ? nil : try ReadMark(from: &reader)
     }
@@ -246,7 +246,7 @@ package struct UnitsRequest: Equatable, Sendable {
 
 /// The notification that all owners of a range receive once they were found to be in sync.
 package struct RepairMark: Hashable, Sendable {
-    package var place: RepairPlace
+    package var place: RepairScope
     /// All owners have the tombstones from before this second.
     package var watermarkSeconds: Int64
     /// When the comparison started.
@@ -259,7 +259,7 @@ package struct RepairMark: Hashable, Sendable {
     var session: UInt64?
 
     package init(
-        place: RepairPlace, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true,
+        place: RepairScope, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true,
         session: UInt64? = nil
     ) {
         self.session = session
@@ -287,7 +287,7 @@ package struct RepairMark: Hashable, Sendable {
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairPlace(from: &reader)
+        self.place = try RepairScope(from: &reader)
         self.watermarkSeconds = try reader.readInt64()
         self.cutSeconds = try reader.readInt64()
         guard watermarkSeconds <= cutSeconds else {
@@ -308,13 +308,13 @@ package struct RepairMark: Hashable, Sendable {
         let (ahead, isAbsurd) = cutSeconds.subtractingReportingOverflow(nowSeconds)
         let (watermark, isBelow) = watermarkSeconds.subtractingReportingOverflow(ahead)
         return RepairMark(
-            place: place, watermarkSeconds: isAbsurd || isBelow ? TokenSeconds.never : watermark,
+            place: place, watermarkSeconds: isAbsurd || isBelow ? TokenTimeMap.never : watermark,
             cutSeconds: nowSeconds, owners: owners, isFinal: isFinal, session: session)
     }
 }
 
 /// The units of one partition whose versions are requested.
-package struct UnitEntry: Hashable, Sendable {
+package struct RowFetchEntry: Hashable, Sendable {
     package var token: Token
     package var key: [UInt8]
     package var hasHead: Bool
@@ -332,8 +332,8 @@ package struct UnitEntry: Hashable, Sendable {
     }
 
     /// Groups differences into entries, preserving their order.
-    package static func entries(of differences: [UnitDifference]) -> [UnitEntry] {
-        var entries: [UnitEntry] = []
+    package static func entries(of differences: [RowDifference]) -> [RowFetchEntry] {
+        var entries: [RowFetchEntry] = []
         for difference in differences {
             if let last = entries.last, last.token == difference.token, last.key == difference.key,
                 last.rows.count < rowLimit, let clustering = difference.clustering
@@ -341,7 +341,7 @@ package struct UnitEntry: Hashable, Sendable {
                 entries[entries.count - 1].rows.append(clustering)
             } else {
                 entries.append(
-                    UnitEntry(
+                    RowFetchEntry(
                         token: difference.token, key: difference.key, hasHead: difference.clustering == nil,
                         rows: difference.clustering.map { [$0] } ?? []))
             }
@@ -353,9 +353,9 @@ package struct UnitEntry: Hashable, Sendable {
 /// A request for the versions of units.
 package struct FetchRequest: Equatable, Sendable {
     package var table: UUID
-    package var entries: [UnitEntry]
+    package var entries: [RowFetchEntry]
 
-    package init(table: UUID, entries: [UnitEntry]) {
+    package init(table: UUID, entries: [RowFetchEntry]) {
         self.table = table
         self.entries = entries
     }
@@ -389,7 +389,7 @@ package struct FetchRequest: Equatable, Sendable {
             let hasHead: Bool = try reader.readUInt8() != 0
             var rows: [[UInt8]] = []
             let rowCount: UInt16 = try reader.readUInt16()
-            guard Int(rowCount) <= UnitEntry.rowLimit else {
+            guard Int(rowCount) <= RowFetchEntry.rowLimit else {
                 throw .invalid(offset: reader.offset, what: "more rows than one entry has")
             }
             for _ in 0..<rowCount {
@@ -399,7 +399,7 @@ package struct FetchRequest: Equatable, Sendable {
                 }
                 rows.append(row)
             }
-            entries.append(UnitEntry(token: token, key: key, hasHead: hasHead, rows: rows))
+            entries.append(RowFetchEntry(token: token, key: key, hasHead: hasHead, rows: rows))
         }
     }
 }

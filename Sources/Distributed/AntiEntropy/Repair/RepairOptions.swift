@@ -19,7 +19,7 @@ package struct RepairOptions: Hashable, Sendable {
     /// Empty for all.
     package var tables: [String] = []
     package var kind = Kind.incremental
-    package var parallelism = RepairManner.Parallelism.parallel
+    package var parallelism = RepairStrategy.Parallelism.parallel
     /// Only ranges of which this node is the primary replica (`-pr`), or with `datacenters` the first replica there.
     package var isPrimaryOnly = false
     /// All ranges, whichever nodes replicate them (`--cluster`).
@@ -41,8 +41,8 @@ package struct RepairOptions: Hashable, Sendable {
         self.keyspace = keyspace
     }
 
-    package var manner: RepairManner {
-        var manner = RepairManner()
+    package var repairStrategy: RepairStrategy {
+        var manner = RepairStrategy()
         manner.parallelism = parallelism
         manner.isPreview = kind == .preview || kind == .validate
         switch kind {

@@ -12,14 +12,14 @@ package import Storage
 ///
 /// Requests are not trusted, so this node applies its own limits.
 package final class RepairReplica: Sendable {
-    package static let refusesMalformed: UInt16 = 1
-    package static let refusesFailure: UInt16 = 2
-    package static let refusesUnknownTable: UInt16 = 3
+    package static let malformedCode: UInt16 = 1
+    package static let failureCode: UInt16 = 2
+    package static let unknownTableCode: UInt16 = 3
     /// The first entry of a fetch does not fit in one response.
-    package static let refusesTooLarge: UInt16 = 4
+    package static let tooLargeCode: UInt16 = 4
 
     /// The response to a mark. Older releases treat everything except `agreed` as a rejection.
-    enum MarkAnswer: UInt8 {
+    enum MarkResponse: UInt8 {
         /// This replica knows of other owners, or of pending ones.
         case otherOwners = 0
         case agreed = 1
@@ -28,7 +28,7 @@ package final class RepairReplica: Sendable {
     }
 
     /// How long a replica hashes before it responds with a partial result.
-    private static let turn: Duration = .seconds(2)
+    private static let hashTimeSlice: Duration = .seconds(2)
     /// The maximum number of leaves per response.
     package static let leafLimit = 4_096
 
@@ -90,11 +90,11 @@ package final class RepairReplica: Sendable {
             } catch let refusal as Refusal {
                 throw refusal
             } catch let error as DecodingError {
-                throw Refusal(code: RepairReplica.refusesMalformed, reason: "\(error)")
+                throw Refusal(code: RepairReplica.malformedCode, reason: "\(error)")
             } catch ReplicaError.unknownTable(let table) {
-                throw Refusal(code: RepairReplica.refusesUnknownTable, reason: "This node has no table \(table)")
+                throw Refusal(code: RepairReplica.unknownTableCode, reason: "This node has no table \(table)")
             } catch {
-                throw Refusal(code: RepairReplica.refusesFailure, reason: "\(error)")
+                throw Refusal(code: RepairReplica.failureCode, reason: "\(error)")
             }
         }
     }
@@ -108,18 +108,18 @@ package final class RepairReplica: Sendable {
     /// Rejects ranges in which this replica has lost data. It may have lost tombstones too, so a repair would spread
     /// the rows that they shadowed. Its cached hashes also still describe the lost data. A former replica rejects too,
     /// because it has missed later deletions whose tombstones may be purged.
-    private func requireSound(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
+    private func requireIntact(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
         try requireReplica(table, tokens)
         guard engine.health.incompleteRanges(of: table).intersects(tokens) else { return }
         throw Refusal(
-            code: RepairReplica.refusesFailure,
+            code: RepairReplica.failureCode,
             reason: "It has lost data in this range and has not recovered it yet; see nodetool status")
     }
 
     private func requireReplica(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
         if isReplica(table, tokens) { return }
         throw Refusal(
-            code: RepairReplica.refusesFailure,
+            code: RepairReplica.failureCode,
             reason: "It is no longer a replica of this range, because the ring has changed; run the repair again")
     }
 
@@ -140,7 +140,7 @@ package final class RepairReplica: Sendable {
         if let start, start >= watermark { return }
         guard start ?? .min < purgedBefore(table) else { return }
         throw Refusal(
-            code: RepairReplica.refusesFailure,
+            code: RepairReplica.failureCode,
             reason: "It may have purged tombstones since this repair began; run the repair again")
     }
 
@@ -149,8 +149,8 @@ package final class RepairReplica: Sendable {
     /// Flushes the memtables, because leaf hashes are computed from SSTables.
     private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
-        let place: RepairPlace = request.place
-        try requireSound(place.table, place.tokens)
+        let place: RepairScope = request.place
+        try requireIntact(place.table, place.tokens)
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
             startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
@@ -189,11 +189,11 @@ package final class RepairReplica: Sendable {
 
     private func leaves(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try LeavesRequest(decoding: body.span.bytes)
-        try requireSound(request.place.table, request.place.tokens)
+        try requireIntact(request.place.table, request.place.tokens)
         let all: [ClosedRange<Token>] = LeafGrid(tokens: request.place.tokens, depth: request.depth)
             .leaves(limit: RepairReplica.leafLimit)
         guard let first = all.first, let last = all.last else { return HashedLeaves().encoded() }
-        let limit = UInt64(RepairReplica.turn / .nanoseconds(1))
+        let limit = UInt64(RepairReplica.hashTimeSlice / .nanoseconds(1))
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ limit
         var answer = HashedLeaves()
         answer.hashes = Array(repeating: .empty, count: all.count)
@@ -221,11 +221,11 @@ package final class RepairReplica: Sendable {
     }
 
     private func units(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
-        let request = try UnitsRequest(decoding: body.span.bytes)
-        try requireSound(request.place.table, request.place.tokens)
+        let request = try RowHashesRequest(decoding: body.span.bytes)
+        try requireIntact(request.place.table, request.place.tokens)
         open.noteRows(in: request.place, of: coordinator)
         let command: ReadCommand = request.command
-        let writer = UnitPageWriter(request.frame, after: request.mark)
+        let writer = RowHashPageWriter(request.frame, after: request.mark)
         for index in command.partitions.shards(node.slices) {
             let before: Int = writer.readByteCount
             try await node.run(on: index) { shard in
@@ -251,7 +251,7 @@ package final class RepairReplica: Sendable {
         for (index, entry) in request.entries.enumerated() {
             guard let fragment = try await fragment(of: entry, in: request.table, byteLimit: fragmentByteLimit) else {
                 if index > 0 { break }
-                throw Refusal(code: RepairReplica.refusesTooLarge, reason: "The rows are too large for one message")
+                throw Refusal(code: RepairReplica.tooLargeCode, reason: "The rows are too large for one message")
             }
             Fragments.write(fragment, to: &answer)
             if answer.count >= Fragments.byteLimit { break }
@@ -275,10 +275,10 @@ package final class RepairReplica: Sendable {
     }
 
     /// Returns nil if the fragment exceeds `byteLimit`.
-    private func fragment(of entry: UnitEntry, in table: UUID, byteLimit: Int) async throws -> [UInt8]? {
-        try requireSound(table, entry.token...entry.token)
+    private func fragment(of entry: RowFetchEntry, in table: UUID, byteLimit: Int) async throws -> [UInt8]? {
+        try requireIntact(table, entry.token...entry.token)
         return try await node.run(on: node.slices.shard(of: entry.token)) { shard in
-            try await UnitFetch(table, entry, byteLimit: byteLimit).run(RepairReplica.table(table, shard))
+            try await RowFetch(table, entry, byteLimit: byteLimit).run(RepairReplica.table(table, shard))
         }
     }
 
@@ -287,7 +287,7 @@ package final class RepairReplica: Sendable {
         let high: UInt64 = try reader.readUInt64()
         let table = UUID(high: high, low: try reader.readUInt64())
         let span = try TruncationSpan(from: &reader)
-        await node.hear(span, of: table)
+        await node.observeTruncation(span, of: table)
         let ticket = WriteTicket(.repair, truncation: span.oldest)
         var byShard: [[[UInt8]]] = node.shards.map { _ in [] }
         for mutation in try Fragments.read(&reader) {
@@ -306,14 +306,14 @@ package final class RepairReplica: Sendable {
                         try requireCurrent(table.id, token, from: coordinator)
                     }
                     do throws(ReplicaError) {
-                        last = max(last, try await shard.applyWithPatience(mutation, to: table, ticket))
+                        last = max(last, try await shard.applyWhenAdmitted(mutation, to: table, ticket))
                     } catch {
                         if case .storage(let failure) = error { throw failure }
                         throw Refusal(
-                            code: RepairReplica.refusesFailure,
+                            code: RepairReplica.failureCode,
                             reason: "The table was truncated or dropped during the repair")
                     }
-                    node.passOn(mutation, on: index, madeAt: madeAt)
+                    node.forwardToPendingOwners(mutation, on: index, madeAt: madeAt)
                 }
                 try await shard.waitUntilDurable(last)
             }
@@ -326,10 +326,10 @@ package final class RepairReplica: Sendable {
     /// Agrees to a watermark, and records it once it is final. Replicas may purge tombstones after all have agreed.
     /// This replica therefore agrees only if everything that it had or received during the repair is still present and
     /// durable.
-    private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkAnswer {
+    private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkResponse {
         let asked: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = asked.bounded(nowSeconds: host.time.wallSeconds)
-        let place: RepairPlace = mark.place
+        let place: RepairScope = mark.place
         guard let repair = open.repair(place, of: coordinator, session: mark.session) else { return .cannotVouch }
         // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
         if asked.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
@@ -337,7 +337,7 @@ package final class RepairReplica: Sendable {
             try await engine.makeDurable(table: place.table, tokens: place.tokens)
         }
         guard isReplica(place.table, place.tokens) else { return .otherOwners }
-        try requireSound(place.table, place.tokens)
+        try requireIntact(place.table, place.tokens)
         guard let generation = repair.holdGeneration,
             generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
         else { return .cannotVouch }
@@ -373,14 +373,14 @@ package final class RepairReplica: Sendable {
 }
 
 /// Reads this replica's version of some units of a partition, as a mutation.
-private final class UnitFetch {
-    private let entry: UnitEntry
+private final class RowFetch {
+    private let entry: RowFetchEntry
     private var writer: ByteWriter
     private var mutation: MutationWriter
     private let partition: PartitionRange
     private let byteLimit: Int
 
-    init(_ table: UUID, _ entry: UnitEntry, byteLimit: Int) {
+    init(_ table: UUID, _ entry: RowFetchEntry, byteLimit: Int) {
         self.byteLimit = byteLimit
         self.entry = entry
         // Not `.one`, because a single-row read may omit older deletions that do not affect the client's result.
@@ -397,7 +397,7 @@ private final class UnitFetch {
         let head: ReadCursor = table.cursor(
             ReadCommand(partitions: partition, slices: entry.hasHead ? [.everything] : rows))
         var ranges: [RangeDeletion] = []
-        if try await UnitFetch.isAnything(head) {
+        if try await RowFetch.advanceToPartition(head) {
             if !head.partitionDeletion.isNone { mutation.partitionDeletion(head.partitionDeletion, to: &writer) }
             if entry.hasHead, !head.staticRow.isEmpty {
                 let start: Int = mutation.beginStaticRow(&writer)
@@ -417,7 +417,7 @@ private final class UnitFetch {
     }
 
     /// Advances the cursor to the partition. Returns false if there is none.
-    private static func isAnything(_ cursor: ReadCursor) async throws(StorageError) -> Bool {
+    private static func advanceToPartition(_ cursor: ReadCursor) async throws(StorageError) -> Bool {
         while true {
             switch try cursor.step() {
             case .partition: return true

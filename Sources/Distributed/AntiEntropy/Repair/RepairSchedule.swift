@@ -10,7 +10,7 @@ package struct RepairSchedule: Sendable {
     /// A range that this node must keep verified.
     package struct Candidate: Sendable, Hashable {
         package var target: RepairTarget
-        /// When the whole range was last verified, or `TokenSeconds.never`.
+        /// When the whole range was last verified, or `TokenTimeMap.never`.
         package var verifiedAtSeconds: Int64
         package var isMissed: Bool
         /// Whether all replicas are up.
@@ -89,7 +89,7 @@ package struct RepairSchedule: Sendable {
 
     /// Returns the seconds since a range was verified, or nil if it never was.
     package func age(_ verifiedAtSeconds: Int64, _ nowSeconds: Int64) -> Int64? {
-        verifiedAtSeconds == TokenSeconds.never ? nil : max(0, nowSeconds - verifiedAtSeconds)
+        verifiedAtSeconds == TokenTimeMap.never ? nil : max(0, nowSeconds - verifiedAtSeconds)
     }
 }
 

@@ -7,7 +7,7 @@ package import Storage
 import Synchronization
 
 /// How a repair compares replicas, and whether it fixes the differences.
-package struct RepairManner: Hashable, Sendable {
+package struct RepairStrategy: Hashable, Sendable {
     /// Which replicas hash concurrently.
     package enum Parallelism: String, CaseIterable, Sendable {
         case sequential
@@ -50,10 +50,10 @@ package final class RepairSession {
     private static let mutationByteLimit = 8 << 20
     /// The attempts and the delay for replicas that have not yet learned that a ring change has ended.
     private static let markAttemptLimit = 4
-    private static let markPause: Duration = .milliseconds(250)
+    private static let markRetryDelay: Duration = .milliseconds(250)
 
     private let target: RepairTarget
-    private let manner: RepairManner
+    private let manner: RepairStrategy
     private let local: NodeID
     private let messenger: any Messenger
     private let host: Host
@@ -65,7 +65,7 @@ package final class RepairSession {
     /// Identifies this repair to the replicas. It is the start time on the monotonic clock.
     private let session: UInt64
     /// Shared with the other ranges of the repair, or nil if this is the only one.
-    private let cuts: RepairCuts?
+    private let cuts: RepairFlushTimes?
     /// All data that the replicas had at this time is compared.
     private var cutSeconds: Int64
     /// The mutations that wait to be sent, by replica.
@@ -76,11 +76,11 @@ package final class RepairSession {
     /// By replica: the oldest completed truncation that it reported while the `outgoing` data was fetched.
     private var truncations: [Int: Int64] = [:]
     /// Receives the differences of each page that has any.
-    var foundDifferences: (([UnitDifference]) -> Void)?
+    var foundDifferences: (([RowDifference]) -> Void)?
 
     package init(
-        _ target: RepairTarget, _ manner: RepairManner, local: NodeID, messenger: any Messenger, host: Host,
-        loop: any Loop, cuts: RepairCuts? = nil, cancellation: RepairCancellation = RepairCancellation(),
+        _ target: RepairTarget, _ manner: RepairStrategy, local: NodeID, messenger: any Messenger, host: Host,
+        loop: any Loop, cuts: RepairFlushTimes? = nil, cancellation: RepairCancellation = RepairCancellation(),
         progress: @escaping @Sendable (RepairCounts, Double) -> Void = { _, _ in }
     ) {
         self.target = target
@@ -138,10 +138,10 @@ package final class RepairSession {
         cutSeconds = recent ?? host.time.wallSeconds
         let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
         let body: [UInt8] = CutRequest(
-            place: RepairPlace(table: target.table.id, tokens: tokens), extent: extent, session: session,
+            place: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
             isPreview: manner.isPreview
         ).encoded()
-        let cuts: [RepairMessage.Cut] = try await ask(.repairCut, everybody, body) { (bytes) throws(DecodingError) in
+        let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) { (bytes) throws(DecodingError) in
             try RepairMessage.Cut(decoding: bytes.span.bytes)
         }
         if extent == .table {
@@ -165,11 +165,11 @@ package final class RepairSession {
     }
 
     private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
-        let place = RepairPlace(table: target.table.id, tokens: tokens)
+        let place = RepairScope(table: target.table.id, tokens: tokens)
         let body: [UInt8] = LeavesRequest(place: place, depth: depth, frame: frame, mode: manner.mode).encoded()
         var answers: [HashedLeaves?] = target.replicas.map { _ in nil }
-        for turn in turns {
-            let found = try await ask(.repairLeaves, turn, body) { (bytes) throws(DecodingError) in
+        for turn in hashGroups {
+            let found = try await requestAll(.repairLeaves, turn, body) { (bytes) throws(DecodingError) in
                 try HashedLeaves(decoding: bytes.span.bytes)
             }
             for (index, answer) in zip(turn, found) { answers[index] = answer }
@@ -177,16 +177,16 @@ package final class RepairSession {
         return answers.compactMap { $0 }
     }
 
-    private var everybody: [Int] { Array(target.replicas.indices) }
+    private var allReplicas: [Int] { Array(target.replicas.indices) }
 
     /// The groups of replicas that hash concurrently.
-    private var turns: [[Int]] {
+    private var hashGroups: [[Int]] {
         switch manner.parallelism {
-        case .parallel: return [everybody]
-        case .sequential: return everybody.map { [$0] }
+        case .parallel: return [allReplicas]
+        case .sequential: return allReplicas.map { [$0] }
         case .datacenterParallel:
             var turns: [[Int]] = []
-            for index in everybody {
+            for index in allReplicas {
                 let place: Int? = turns.firstIndex { turn in
                     !turn.contains { target.datacenters[$0] == target.datacenters[index] }
                 }
@@ -213,11 +213,11 @@ package final class RepairSession {
 
     /// Compares the units of differing leaves page by page, and sends each replica what it lacks.
     private func compare(_ tokens: ClosedRange<Token>) async throws(RepairFailure) {
-        let place = RepairPlace(table: target.table.id, tokens: tokens)
+        let place = RepairScope(table: target.table.id, tokens: tokens)
         var mark: ReadMark?
         repeat {
-            let body: [UInt8] = UnitsRequest(place: place, frame: frame, after: mark).encoded()
-            let comparison: UnitComparison = try await comparePage(body)
+            let body: [UInt8] = RowHashesRequest(place: place, frame: frame, after: mark).encoded()
+            let comparison: RowComparison = try await comparePage(body)
             if let covered = comparison.covered, let mark, !mark.precedes(covered, isReversed: false) {
                 throw .participant(target.replicas[0], reason: "A page of hashes made no progress")
             }
@@ -231,30 +231,30 @@ package final class RepairSession {
             if wasResolved, unresolvedCount > 0 {
                 // Usually a write was in flight, and has changed the hashes since. A busy range always has some.
                 try await send()
-                let later: [UnitDifference] = try await comparePage(body).differences
+                let later: [RowDifference] = try await comparePage(body).differences
                 unresolvedCount = Set(later).intersection(comparison.differences).count
             }
         } while mark != nil
         try await send()
     }
 
-    private func comparePage(_ request: [UInt8]) async throws(RepairFailure) -> UnitComparison {
-        let pages: [UnitPage] = try await ask(.repairUnits, everybody, request) { (bytes) throws(DecodingError) in
-            try UnitPage(decoding: bytes.span.bytes)
+    private func comparePage(_ request: [UInt8]) async throws(RepairFailure) -> RowComparison {
+        let pages: [RowHashPage] = try await requestAll(.repairUnits, allReplicas, request) { (bytes) throws(DecodingError) in
+            try RowHashPage(decoding: bytes.span.bytes)
         }
-        return UnitComparison(pages)
+        return RowComparison(pages)
     }
 
     /// Fetches every replica's version of the units that differ, and prepares what each replica lacks.
     ///
     /// Equal hashes do not mean equal versions: tombstones that may be purged are not hashed. A replica that has the only
     /// tombstone of a cell looks like one that never had the cell.
-    private func exchange(_ differences: [UnitDifference]) async throws(RepairFailure) {
-        var rest: ArraySlice<UnitEntry> = UnitEntry.entries(of: differences)[...]
+    private func exchange(_ differences: [RowDifference]) async throws(RepairFailure) {
+        var rest: ArraySlice<RowFetchEntry> = RowFetchEntry.entries(of: differences)[...]
         let messenger: any Messenger = self.messenger
         while let first = rest.first {
             let request = FetchRequest(table: target.table.id, entries: Array(rest.prefix(RepairSession.entryLimit)))
-            let found: [(truncation: Int64, fragments: [[UInt8]])?] = try await ask(everybody) { node in
+            let found: [(truncation: Int64, fragments: [[UInt8]])?] = try await requestAll(allReplicas) { node in
                 try await RepairFetch(messenger: messenger, node: node, timeout: RepairSession.requestTimeout).run(
                     request)
             } decode: { (bytes) throws(DecodingError) in
@@ -306,11 +306,11 @@ package final class RepairSession {
         let late: Set<Int> = Set(truncations.filter { $0.value < span.newest }.keys)
         truncations = [:]
         guard outgoingByteCount > 0 || span.isMixed else { return }
-        for index in everybody {
+        for index in allReplicas {
             if outgoing[index].isEmpty, late.contains(index) {
                 // An empty apply notifies the replica of the truncation that it has missed.
                 let body: [UInt8] = Fragments.apply([], of: span, to: target.table.id)
-                _ = try await ask(.repairApply, [index], body) { (_) throws(DecodingError) in }
+                _ = try await requestAll(.repairApply, [index], body) { (_) throws(DecodingError) in }
             }
             var rest: ArraySlice<[UInt8]> = outgoing[index][...]
             outgoing[index] = []
@@ -322,7 +322,7 @@ package final class RepairSession {
                     byteCount += part.last?.count ?? 0
                 }
                 let body: [UInt8] = Fragments.apply(part, of: span, to: target.table.id)
-                _ = try await ask(.repairApply, [index], body) { (_) throws(DecodingError) in }
+                _ = try await requestAll(.repairApply, [index], body) { (_) throws(DecodingError) in }
                 var counts = RepairCounts()
                 counts.rowsStreamed = part.reduce(0) { $0 + Fragments.rowCount($1) }
                 counts.bytesStreamed = byteCount
@@ -339,16 +339,16 @@ package final class RepairSession {
     ///   before it was repaired, so no watermark is set.
     private func mark(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> Bool {
         var mark = RepairMark(
-            place: RepairPlace(table: target.table.id, tokens: tokens),
+            place: RepairScope(table: target.table.id, tokens: tokens),
             watermarkSeconds: target.table.purge.watermark(ofCutAt: cutSeconds), cutSeconds: cutSeconds,
             owners: target.replicas, isFinal: false, session: session)
         // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this
         // repair has written is in place before any new owner streams from them.
         for attempt in 1...RepairSession.markAttemptLimit {
-            let answers: [RepairReplica.MarkAnswer] = try await send(mark)
+            let answers: [RepairReplica.MarkResponse] = try await send(mark)
             if answers.allSatisfy({ $0 == .agreed }) { break }
             guard !answers.contains(.cannotVouch), attempt < RepairSession.markAttemptLimit else { return false }
-            do throws(CancellationError) { try await host.time.sleep(for: RepairSession.markPause) } catch {
+            do throws(CancellationError) { try await host.time.sleep(for: RepairSession.markRetryDelay) } catch {
                 throw .cancelled
             }
         }
@@ -356,26 +356,26 @@ package final class RepairSession {
         return try await send(mark).allSatisfy { $0 == .agreed }
     }
 
-    private func send(_ mark: RepairMark) async throws(RepairFailure) -> [RepairReplica.MarkAnswer] {
-        try await ask(.repairMark, everybody, mark.encoded()) { (bytes) throws(DecodingError) in
-            bytes.first.flatMap { RepairReplica.MarkAnswer(rawValue: $0) } ?? .cannotVouch
+    private func send(_ mark: RepairMark) async throws(RepairFailure) -> [RepairReplica.MarkResponse] {
+        try await requestAll(.repairMark, allReplicas, mark.encoded()) { (bytes) throws(DecodingError) in
+            bytes.first.flatMap { RepairReplica.MarkResponse(rawValue: $0) } ?? .cannotVouch
         }
     }
 
     // MARK: Requests
 
     /// Sends the same request to several replicas concurrently, and returns their responses in the same order.
-    private func ask<Answer: Sendable>(
+    private func requestAll<Answer: Sendable>(
         _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Answer
     ) async throws(RepairFailure) -> [Answer] {
         let messenger: any Messenger = self.messenger
-        return try await ask(
+        return try await requestAll(
             indexes,
             request: { try await messenger.request(verb, body, to: $0, timeout: RepairSession.requestTimeout) },
             decode: decode)
     }
 
-    private func ask<Answer: Sendable>(
+    private func requestAll<Answer: Sendable>(
         _ indexes: [Int], request: @escaping @Sendable (NodeID) async throws -> [UInt8],
         decode: ([UInt8]) throws(DecodingError) -> Answer
     ) async throws(RepairFailure) -> [Answer] {
@@ -388,7 +388,7 @@ package final class RepairSession {
             do {
                 answers.append(try decode(try result.get()))
             } catch {
-                failure = failure ?? .participant(node, reason: RepairSession.words(error))
+                failure = failure ?? .participant(node, reason: RepairSession.describe(error))
             }
         }
         if cancellation.isCancelled { throw .cancelled }
@@ -396,7 +396,7 @@ package final class RepairSession {
         return answers
     }
 
-    private static func words(_ error: any Error) -> String {
+    private static func describe(_ error: any Error) -> String {
         switch error {
         case MessageFailure.refused(_, _, let reason): reason
         case MessageFailure.unreachable: "It cannot be reached"

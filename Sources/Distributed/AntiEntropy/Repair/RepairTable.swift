@@ -13,7 +13,7 @@ package struct RepairTable: Hashable, Sendable {
     package var isSystem: Bool = false
 
     /// The creation time, or nil if the table's ID is not time-based, as with system tables.
-    package var madeAtSeconds: Int64? { id.version == 1 ? id.unixMilliseconds / 1_000 : nil }
+    package var createdAtSeconds: Int64? { id.version == 1 ? id.unixMilliseconds / 1_000 : nil }
 
     package init(id: UUID, keyspace: String, name: String, replication: [String: String], purge: TombstonePurge) {
         self.id = id
@@ -90,12 +90,12 @@ package enum RepairFailure: Error, Hashable, Sendable, CustomStringConvertible {
     case down([NodeID])
     case cancelled
 
-    package var description: String { words { $0.description } }
+    package var description: String { message { $0.description } }
 
     /// Returns a human-readable reason.
     ///
     /// - Parameter name: returns the display name of a node.
-    package func words(_ name: (NodeID) -> String) -> String {
+    package func message(_ name: (NodeID) -> String) -> String {
         switch self {
         case .participant(let node, let reason): "node \(name(node)) could not take part: \(reason)"
         case .down(let nodes) where nodes.count == 1: "node \(name(nodes[0])) is down"
@@ -119,7 +119,7 @@ package struct RepairedRange: Sendable {
 package struct RepairObstacle: Hashable, Sendable {
     package let failure: RepairFailure
     /// The failure as a message, with the display names of nodes.
-    package let words: String
+    package let message: String
     package fileprivate(set) var rangeCount: Int
 }
 
@@ -132,7 +132,7 @@ extension [RepairObstacle] {
         if let index = firstIndex(where: { $0.failure == failure }) {
             self[index].rangeCount += 1
         } else if count < [RepairObstacle].limit {
-            append(RepairObstacle(failure: failure, words: words, rangeCount: 1))
+            append(RepairObstacle(failure: failure, message: words, rangeCount: 1))
         }
     }
 }

@@ -13,12 +13,12 @@ import Synchronization
 package final class RepairWatermarks: Sendable {
     /// The tables whose tombstones are kept for now, regardless of their watermarks.
     package let holds: PurgeHolds
-    private let known: TokenSecondsRecord
+    private let known: TokenTimeRecord
     /// When the replicas were last compared. The watermark no longer implies that after the propagation delay changes.
-    private let cuts: TokenSecondsRecord
+    private let cuts: TokenTimeRecord
     private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
     /// The watermarks that repairs have recorded since startup. Unlike `known`, they are never voided.
-    private let noted: Mutex<[UUID: TokenSeconds]> = Mutex([:])
+    private let noted: Mutex<[UUID: TokenTimeMap]> = Mutex([:])
 
     /// The tokens of each table that this node does not replicate.
     private let foreign: Mutex<[UUID: TokenRanges]> = Mutex([:])
@@ -30,7 +30,7 @@ package final class RepairWatermarks: Sendable {
     /// A marker that replaces the watermark from an import until the next repair. It is saved and streamed like one.
     private static let imported: Int64 = 0
 
-    private init(_ known: TokenSecondsRecord, _ cuts: TokenSecondsRecord, _ holds: PurgeHolds) {
+    private init(_ known: TokenTimeRecord, _ cuts: TokenTimeRecord, _ holds: PurgeHolds) {
         self.cuts = cuts
         self.holds = holds
         self.known = known
@@ -39,14 +39,14 @@ package final class RepairWatermarks: Sendable {
     /// Loads the persisted watermarks. Must be called on loop 0.
     package static func open(directory: String, disk: any Disk) async -> RepairWatermarks {
         RepairWatermarks(
-            await TokenSecondsRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk),
-            await TokenSecondsRecord.open(name: "repair-times", magic: cutsMagic, directory: directory, disk: disk),
+            await TokenTimeRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk),
+            await TokenTimeRecord.open(name: "repair-times", magic: cutsMagic, directory: directory, disk: disk),
             await PurgeHolds.open(directory: directory, disk: disk))
     }
 
     /// Records that all replicas were in sync. May be called on any loop.
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
-        noted.withLock { $0[table, default: TokenSeconds()].raise(tokens, to: seconds) }
+        noted.withLock { $0[table, default: TokenTimeMap()].raise(tokens, to: seconds) }
         known.change(table) { $0.raise(tokens, to: seconds) }
     }
 
@@ -63,11 +63,11 @@ package final class RepairWatermarks: Sendable {
         return cut
     }
 
-    /// Returns when a whole range was last verified, or `TokenSeconds.never` if it has no watermark.
+    /// Returns when a whole range was last verified, or `TokenTimeMap.never` if it has no watermark.
     func verifiedAt(_ table: RepairTable, range: RingRange, nowSeconds: Int64) -> Int64 {
         let watermark: Int64 = watermark(table: table.id, range: range)
-        if watermark == TokenSeconds.never { return watermark }
-        let own: TokenSeconds = cuts[table.id] ?? TokenSeconds()
+        if watermark == TokenTimeMap.never { return watermark }
+        let own: TokenTimeMap = cuts[table.id] ?? TokenTimeMap()
         if let cut = range.unwrapped.compactMap(\.tokens).map({ own.smallest(in: $0) }).min(), cut >= watermark {
             return cut
         }
@@ -79,16 +79,16 @@ package final class RepairWatermarks: Sendable {
     /// The latest watermark by which this process may have purged at a token, even if it was voided since.
     /// Watermarks from the future purge nothing.
     func highestWatermark(table: UUID, token: Token, nowSeconds: Int64) -> Int64 {
-        let former: Int64 = noted.withLock { $0[table]?.seconds(of: token) } ?? TokenSeconds.never
+        let former: Int64 = noted.withLock { $0[table]?.seconds(of: token) } ?? TokenTimeMap.never
         let present: Int64 = watermark(table: table, tokens: token...token)
-        return [former, present].filter { $0 <= nowSeconds }.max() ?? TokenSeconds.never
+        return [former, present].filter { $0 <= nowSeconds }.max() ?? TokenTimeMap.never
     }
 
     /// Adopts the watermarks that stream sources had before ranges were fully streamed from them. The data that those
     /// watermarks vouch for is now on this node too.
     ///
     /// - Parameter sources: the watermarks of each source. The smallest one for each token counts.
-    package func inherit(_ table: UUID, _ ranges: TokenRanges, from sources: [TokenSeconds]) {
+    package func inherit(_ table: UUID, _ ranges: TokenRanges, from sources: [TokenTimeMap]) {
         known.change(table) { known in
             for (index, source) in sources.enumerated() {
                 for (tokens, seconds) in ranges.runs.flatMap({ source.seconds(in: $0) }) {
@@ -104,8 +104,8 @@ package final class RepairWatermarks: Sendable {
     /// Voids watermarks, because replicas may have come to differ in data that is older than they are.
     package func forget(_ table: UUID, _ ranges: TokenRanges = .all) {
         known.change(table) { known in
-            for tokens in ranges.runs where known.largest(in: tokens) > TokenSeconds.never {
-                known.change(tokens) { $0 == RepairWatermarks.imported ? $0 : TokenSeconds.never }
+            for tokens in ranges.runs where known.largest(in: tokens) > TokenTimeMap.never {
+                known.change(tokens) { $0 == RepairWatermarks.imported ? $0 : TokenTimeMap.never }
             }
         }
     }
@@ -113,12 +113,12 @@ package final class RepairWatermarks: Sendable {
     /// Voids the watermarks that were recorded while the clock was ahead. They would otherwise count once it reaches
     /// them.
     func forgetFuture(of table: UUID, nowSeconds: Int64) {
-        func erase(_ seconds: inout TokenSeconds) {
+        func erase(_ seconds: inout TokenTimeMap) {
             guard seconds.largest(in: .minimum ... .maximum) > nowSeconds + RepairWatermarks.skewSeconds else { return }
-            seconds.change(.minimum ... .maximum) { $0 > nowSeconds ? TokenSeconds.never : $0 }
+            seconds.change(.minimum ... .maximum) { $0 > nowSeconds ? TokenTimeMap.never : $0 }
         }
         known.change(table, erase)
-        noted.withLock { erase(&$0[table, default: TokenSeconds()]) }
+        noted.withLock { erase(&$0[table, default: TokenTimeMap()]) }
     }
 
     /// Sets the ranges of a table that this node does not replicate, and discards their watermarks.
@@ -127,9 +127,9 @@ package final class RepairWatermarks: Sendable {
         known.change(table) { RepairWatermarks.erase(ranges, in: &$0) }
     }
 
-    private static func erase(_ ranges: TokenRanges, in known: inout TokenSeconds) {
-        for tokens in ranges.runs where known.largest(in: tokens) > TokenSeconds.never {
-            known.set(tokens, to: TokenSeconds.never)
+    private static func erase(_ ranges: TokenRanges, in known: inout TokenTimeMap) {
+        for tokens in ranges.runs where known.largest(in: tokens) > TokenTimeMap.never {
+            known.set(tokens, to: TokenTimeMap.never)
         }
     }
 
@@ -144,13 +144,13 @@ package final class RepairWatermarks: Sendable {
     /// The tokens that may have imported rows which no repair has spread. The watermarks of other replicas prove nothing
     /// there: one that was down during the import has kept its own.
     package func unrepairedImports(of table: UUID) -> TokenRanges {
-        let all: TokenSeconds = known[table] ?? TokenSeconds()
+        let all: TokenTimeMap = known[table] ?? TokenTimeMap()
         return TokenRanges(
             all.seconds(in: .minimum ... .maximum).filter { $0.seconds == RepairWatermarks.imported }.map(\.tokens))
     }
 
     private static func watermark(of stored: Int64?) -> Int64 {
-        guard let stored, stored != imported else { return TokenSeconds.never }
+        guard let stored, stored != imported else { return TokenTimeMap.never }
         return stored
     }
 
@@ -168,12 +168,12 @@ package final class RepairWatermarks: Sendable {
     /// Returns the watermarks to send to a node that streams `ranges`. A token may get an earlier value than its own.
     ///
     /// - Parameter limit: the maximum number of distinct token runs in the result.
-    package func watermarks(_ table: UUID, _ ranges: TokenRanges, limit: Int = 4_096) -> TokenSeconds {
-        var told = TokenSeconds()
+    package func watermarks(_ table: UUID, _ ranges: TokenRanges, limit: Int = 4_096) -> TokenTimeMap {
+        var told = TokenTimeMap()
         guard let known = known[table] else { return told }
         let runs = ranges.runs.flatMap { known.seconds(in: $0) }
         if runs.count > limit {
-            let smallest: Int64 = runs.map(\.seconds).min() ?? TokenSeconds.never
+            let smallest: Int64 = runs.map(\.seconds).min() ?? TokenTimeMap.never
             let hasImports: Bool = runs.contains { $0.seconds == RepairWatermarks.imported }
             told.raise(.minimum ... .maximum, to: hasImports ? RepairWatermarks.imported : smallest)
         } else {
@@ -182,9 +182,9 @@ package final class RepairWatermarks: Sendable {
         return told
     }
 
-    /// Returns the smallest watermark in a range, or `TokenSeconds.never` if part of it was never repaired.
+    /// Returns the smallest watermark in a range, or `TokenTimeMap.never` if part of it was never repaired.
     package func watermark(table: UUID, range: RingRange) -> Int64 {
-        guard let known = known[table] else { return TokenSeconds.never }
+        guard let known = known[table] else { return TokenTimeMap.never }
         return RepairWatermarks.watermark(of: range.unwrapped.compactMap(\.tokens).map { known.smallest(in: $0) }.min())
     }
 
@@ -198,10 +198,10 @@ package final class RepairWatermarks: Sendable {
 
     /// The watermarks of one table at one moment.
     struct Snapshot: Sendable {
-        fileprivate let known: TokenSeconds?
+        fileprivate let known: TokenTimeMap?
 
         func watermark(tokens: ClosedRange<Token>, among ranges: TokenRanges) -> Int64 {
-            guard let known else { return TokenSeconds.never }
+            guard let known else { return TokenTimeMap.never }
             if tokens.lowerBound == tokens.upperBound {
                 return RepairWatermarks.watermark(of: known.seconds(of: tokens.lowerBound))
             }

@@ -22,11 +22,11 @@ package struct TombstonePurge: Hashable, Sendable {
     /// vouches only for writes that are at least this much older than its cut.
     package var propagationDelaySeconds: Int64
 
-    package static let standardPropagationDelaySeconds: Int64 = PropagationDelay.defaultSeconds
+    package static let defaultPropagationDelaySeconds: Int64 = PropagationDelay.defaultSeconds
 
     package init(
         mode: Mode, graceSeconds: Int64,
-        propagationDelaySeconds: Int64 = TombstonePurge.standardPropagationDelaySeconds
+        propagationDelaySeconds: Int64 = TombstonePurge.defaultPropagationDelaySeconds
     ) {
         self.mode = mode
         self.grace = GracePeriod(seconds: graceSeconds)
@@ -92,9 +92,9 @@ package struct TombstonePurge: Hashable, Sendable {
     /// Returns the watermark of a range whose replicas were in sync at a cut.
     package func watermark(ofCutAt seconds: Int64) -> Int64 { seconds - propagationDelaySeconds }
 
-    /// Returns the time of the cut that a watermark stems from, or `TokenSeconds.never` if there was none.
+    /// Returns the time of the cut that a watermark stems from, or `TokenTimeMap.never` if there was none.
     package func cut(ofWatermark seconds: Int64) -> Int64 {
-        seconds == TokenSeconds.never || seconds > .max - propagationDelaySeconds
+        seconds == TokenTimeMap.never || seconds > .max - propagationDelaySeconds
             ? seconds : seconds + propagationDelaySeconds
     }
 }

@@ -3,16 +3,16 @@ import Coordination
 import Environment
 
 extension NodeCoordination: PlacementKeeper {
-    private static let settlePause: Duration = .milliseconds(5)
+    private static let settlePollInterval: Duration = .milliseconds(5)
     /// Polling backs off because each check of the hints flushes them to disk.
-    private static let longestArrivalPause: Duration = .milliseconds(160)
+    private static let maximumArrivalPollInterval: Duration = .milliseconds(160)
 
     package func settle(at epoch: UInt64, within limit: Duration) async -> Bool {
         let time: any TimeSource = parts.host.time
         let end: UInt64 = time.monotonicNanoseconds &+ UInt64(max(0, limit / .nanoseconds(1)))
         while await !isSettled(at: epoch) {
             guard time.monotonicNanoseconds < end else { return false }
-            do { try await time.sleep(for: NodeCoordination.settlePause) } catch { return false }
+            do { try await time.sleep(for: NodeCoordination.settlePollInterval) } catch { return false }
         }
         return true
     }
@@ -36,11 +36,11 @@ extension NodeCoordination: PlacementKeeper {
         let time: any TimeSource = parts.host.time
         let start: UInt64 = time.monotonicNanoseconds
         let end: UInt64 = start &+ UInt64(max(0, limit / .nanoseconds(1)))
-        var pause: Duration = NodeCoordination.settlePause
+        var pause: Duration = NodeCoordination.settlePollInterval
         while await !hasArrived(at: nodes, begunBefore: start) {
             guard time.monotonicNanoseconds < end else { return false }
             do { try await time.sleep(for: pause) } catch { return false }
-            pause = min(pause * 2, NodeCoordination.longestArrivalPause)
+            pause = min(pause * 2, NodeCoordination.maximumArrivalPollInterval)
         }
         return true
     }

@@ -29,7 +29,7 @@ package struct QuorumCover: Sendable {
             near = replicas.filter { topology.member($0)?.datacenter == topology.member(receiver)?.datacenter }
         }
         #if PLANTS
-        let replicas: [NodeID] = Plant.isOn(.ignoreRemoteSources) && !near.isEmpty ? near : replicas
+        let replicas: [NodeID] = InjectedBug.isEnabled(.ignoreRemoteSources) && !near.isEmpty ? near : replicas
         #endif
         let remaining: [NodeID] = replicas.filter { !lost.contains($0) }
         let remainingNear: [NodeID] = remaining.filter(near.contains)

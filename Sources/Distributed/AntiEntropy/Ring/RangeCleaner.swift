@@ -34,13 +34,13 @@ actor RangeCleaner {
     private var clearing: (any BackgroundWork)?
     private var clearingFailure: String?
     private var isStopped = false
-    private var isTelling = false
+    private var isLocked = false
     private var isDiscarding: Bool = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
     /// How long a request to clear ranges waits before it is rejected, to be retried.
-    private static let clearingPatience: Duration = .seconds(2)
-    private static let clearingPause: Duration = .milliseconds(20)
+    private static let clearingTimeout: Duration = .seconds(2)
+    private static let clearingPollInterval: Duration = .milliseconds(20)
     /// Much longer than the interval between two requests to clear the same ranges.
     private static let clearedNanoseconds: UInt64 = 60_000_000_000
 
@@ -52,17 +52,17 @@ actor RangeCleaner {
     }
 
     func prepare(for metadata: ClusterMetadata) async {
-        await enter()
-        defer { leave() }
+        await lock()
+        defer { unlock() }
         let before: ClusterMetadata? = self.metadata
         self.metadata = metadata
-        guard let inForce, let before, !RangeCleaner.placesAlike(before, metadata) else { return }
+        guard let inForce, let before, !RangeCleaner.haveSamePlacement(before, metadata) else { return }
         let needed: [String: TokenRanges] = kept(in: metadata, .streamed)
         if inForce.allSatisfy({ name, ranges in needed[name].map(ranges.contains) ?? true }) { return }
         await withdraw()
     }
 
-    private static func placesAlike(_ one: ClusterMetadata, _ other: ClusterMetadata) -> Bool {
+    private static func haveSamePlacement(_ one: ClusterMetadata, _ other: ClusterMetadata) -> Bool {
         one.placementEpoch == other.placementEpoch && one.retained == other.retained
             && one.effectiveReplications == other.effectiveReplications
     }
@@ -88,8 +88,8 @@ actor RangeCleaner {
             do { try await host.time.sleep(for: delay) } catch { break }
             // Earlier formats do not record whether a range was streamed.
             guard let now = metadata, !isStopped, now.changes.isEmpty, now.formats >= .replicationChanges else { break }
-            guard RangeCleaner.placesAlike(before, now) else { continue }
-            await tell(.streamed)
+            guard RangeCleaner.haveSamePlacement(before, now) else { continue }
+            await updateKeptRanges(.streamed)
             if metadata?.epoch == now.epoch { break }
         }
         timer = nil
@@ -99,7 +99,7 @@ actor RangeCleaner {
 
     /// Runs a cleanup now. Returns false if the ring changed in the meantime, so that some data may be left.
     func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
-        let told: [String: TokenRanges]? = await tell(extent, of: keyspaces)
+        let told: [String: TokenRanges]? = await updateKeptRanges(extent, of: keyspaces)
         let count: Int = withdrawalCount
         try await keeper.cleanup(keyspaces)
         return count == withdrawalCount && inForce == told
@@ -110,16 +110,16 @@ actor RangeCleaner {
     /// back.
     func discard(_ ranges: [String: TokenRanges]) async throws {
         // Concurrent discards would interrupt each other.
-        while isDiscarding { try await host.time.sleep(for: RangeCleaner.clearingPause) }
+        while isDiscarding { try await host.time.sleep(for: RangeCleaner.clearingPollInterval) }
         isDiscarding = true
         defer { isDiscarding = false }
         var failure: (any Error)?
         do {
             if try await !clean(nil, .regained(ranges)) { failure = RingFailure.interrupted }
         } catch { failure = error }
-        await enter()
+        await lock()
         await withdraw()
-        leave()
+        unlock()
         if let failure { throw failure }
     }
 
@@ -130,9 +130,9 @@ actor RangeCleaner {
             let ranges: TokenRanges
             do {
                 ranges = try RingMessages.decodeRanges(message.body)
-            } catch { throw Refusal(code: RingMessages.refusesMalformed, reason: "\(error)") }
+            } catch { throw Refusal(code: RingMessages.malformedCode, reason: "\(error)") }
             if let obstacle = try await clear(ranges) {
-                throw Refusal(code: RingMessages.refusesUnsettled, reason: obstacle)
+                throw Refusal(code: RingMessages.unsettledCode, reason: obstacle)
             }
             return []
         }
@@ -140,7 +140,7 @@ actor RangeCleaner {
 
     /// Starts or continues clearing ranges. Returns the reason why they are not clear yet, or nil if they are.
     func clear(_ ranges: TokenRanges) async throws -> String? {
-        for _ in 0..<Int(RangeCleaner.clearingPatience / RangeCleaner.clearingPause) {
+        for _ in 0..<Int(RangeCleaner.clearingTimeout / RangeCleaner.clearingPollInterval) {
             guard let metadata, !isStopped else { return "it is starting or stopping" }
             if let cleaned, host.time.monotonicNanoseconds < cleaned.untilNanoseconds,
                 cleaned.kept == kept(in: metadata, .unconfirmed(ranges))
@@ -155,7 +155,7 @@ actor RangeCleaner {
                 clearing = host.background.run("clear ranges", on: host.loops[0]) { [self] in await runClearing(ranges)
                 }
             }
-            try await host.time.sleep(for: RangeCleaner.clearingPause)
+            try await host.time.sleep(for: RangeCleaner.clearingPollInterval)
         }
         return "it is cleaning up the ranges that it is regaining"
     }
@@ -173,9 +173,9 @@ actor RangeCleaner {
 
     /// - Parameter keyspaces: the keyspaces that `extent` applies to. The others lose only what was streamed.
     @discardableResult
-    private func tell(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: TokenRanges]? {
-        await enter()
-        defer { leave() }
+    private func updateKeptRanges(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: TokenRanges]? {
+        await lock()
+        defer { unlock() }
         guard let metadata else { return nil }
         var wanted: [String: TokenRanges] = kept(in: metadata, extent)
         if let keyspaces {
@@ -200,7 +200,7 @@ actor RangeCleaner {
     private func kept(in metadata: ClusterMetadata, _ extent: Extent) -> [String: TokenRanges] {
         var kept: [String: TokenRanges] = metadata.ranges(ownedBy: local)
         #if PLANTS
-        if Plant.isOn(.cleanUpWithoutProof) { return kept }
+        if InjectedBug.isEnabled(.cleanUpWithoutProof) { return kept }
         #endif
         for (name, owned) in kept {
             let retained: RetainedRanges.Entry = metadata.retained[name, local]
@@ -217,16 +217,16 @@ actor RangeCleaner {
     }
 
     // Actors are reentrant at every await, so a lock serializes the updates to storage.
-    private func enter() async {
-        guard isTelling else {
-            isTelling = true
+    private func lock() async {
+        guard isLocked else {
+            isLocked = true
             return
         }
         await withUnsafeContinuation { waiting.append($0) }
     }
 
-    private func leave() {
-        if waiting.isEmpty { isTelling = false } else { waiting.removeFirst().resume() }
+    private func unlock() {
+        if waiting.isEmpty { isLocked = false } else { waiting.removeFirst().resume() }
     }
 }
 

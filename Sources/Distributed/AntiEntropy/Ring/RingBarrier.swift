@@ -18,9 +18,9 @@ package final class RingBarrier: Sendable {
     private let behind: @Sendable (UInt64, NodeID) -> Void
 
     /// The timeout of one request. It is retried as long as the node is up.
-    private static let patience: Duration = .seconds(5)
+    private static let settleTimeout: Duration = .seconds(5)
     private static let margin: Duration = .seconds(1)
-    private static let pause: Duration = .milliseconds(200)
+    private static let retryDelay: Duration = .milliseconds(200)
 
     package init(
         host: Host, local: NodeID, messenger: any Messenger, keeper: any PlacementKeeper,
@@ -40,13 +40,13 @@ package final class RingBarrier: Sendable {
             let question: (phase: RingMessages.Phase, epoch: UInt64)
             do {
                 question = try RingMessages.decodeBarrier(message.body)
-            } catch { throw Refusal(code: RingMessages.refusesMalformed, reason: "\(error)") }
+            } catch { throw Refusal(code: RingMessages.malformedCode, reason: "\(error)") }
             behind(question.epoch, message.sender)
             // Settle before a seal too. A restarted node may be behind, and sealing an unknown epoch would reject all
             // requests.
-            guard await keeper.settle(at: question.epoch, within: RingBarrier.patience) else {
+            guard await keeper.settle(at: question.epoch, within: RingBarrier.settleTimeout) else {
                 throw Refusal(
-                    code: RingMessages.refusesUnsettled,
+                    code: RingMessages.unsettledCode,
                     reason: "This node has not applied the placement of epoch \(question.epoch) yet")
             }
             if question.phase == .seal { await keeper.seal(question.epoch) }
@@ -75,27 +75,27 @@ package final class RingBarrier: Sendable {
         var sealed: Set<NodeID> = []
         while true {
             let alive: [NodeID] = members.filter { $0 == local || isAlive($0) }
-            settled.formUnion(await ask(.settle, epoch, alive.filter { !settled.contains($0) }))
+            settled.formUnion(await runPhase(.settle, epoch, alive.filter { !settled.contains($0) }))
             if alive.allSatisfy(settled.contains) {
-                sealed.formUnion(await ask(.seal, epoch, settled.sorted().filter { !sealed.contains($0) }))
+                sealed.formUnion(await runPhase(.seal, epoch, settled.sorted().filter { !sealed.contains($0) }))
             }
             let unsettled: [NodeID] = alive.filter { !settled.contains($0) }
             let plan = ChangePlan(of: change, in: metadata) { alive.contains($0) }
             let missing: [NodeID] = needsFence ? plan.unfenced(despite: sealed) : []
             if unsettled.isEmpty, missing.isEmpty { return }
             try await wait(unsettled.isEmpty ? missing : unsettled)
-            try await host.time.sleep(for: RingBarrier.pause)
+            try await host.time.sleep(for: RingBarrier.retryDelay)
         }
     }
 
     /// Runs a phase on `nodes`, and returns those that have completed it.
-    func ask(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
+    func runPhase(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = RingMessages.encode(phase, epoch)
         return await RequestFanOut("ring barrier", to: nodes, of: host) { [self] node in
-            if node == local { return await answer(phase, epoch) }
+            if node == local { return await runPhaseLocally(phase, epoch) }
             do {
                 _ = try await messenger.request(
-                    .ringBarrier, body, to: node, timeout: RingBarrier.patience + RingBarrier.margin)
+                    .ringBarrier, body, to: node, timeout: RingBarrier.settleTimeout + RingBarrier.margin)
                 return true
             } catch {
                 // The node is retried as long as it is up.
@@ -104,9 +104,9 @@ package final class RingBarrier: Sendable {
         }.confirmedTargets()
     }
 
-    private func answer(_ phase: RingMessages.Phase, _ epoch: UInt64) async -> Bool {
+    private func runPhaseLocally(_ phase: RingMessages.Phase, _ epoch: UInt64) async -> Bool {
         switch phase {
-        case .settle: return await keeper.settle(at: epoch, within: RingBarrier.patience)
+        case .settle: return await keeper.settle(at: epoch, within: RingBarrier.settleTimeout)
         case .seal:
             await keeper.seal(epoch)
             return true

@@ -18,14 +18,14 @@ package enum RingMessages {
     }
 
     /// The node has not applied the placement yet.
-    package static let refusesUnsettled: UInt16 = 1
-    package static let refusesMalformed: UInt16 = 2
+    package static let unsettledCode: UInt16 = 1
+    package static let malformedCode: UInt16 = 2
     /// The node does not know the change, or has no part in it.
-    package static let refusesUnknown: UInt16 = 3
+    package static let unknownChangeCode: UInt16 = 3
 
     /// Far more ranges than any ring has.
     private static let maximumRangeCount = 1 << 18
-    private static let maximumWordByteCount = 4_096
+    private static let maximumReasonByteCount = 4_096
 
     package static func encode(_ phase: Phase, _ epoch: UInt64) -> [UInt8] {
         var writer = ByteWriter(capacity: 9)
@@ -59,33 +59,33 @@ package enum RingMessages {
         return ranges
     }
 
-    package static func encode(_ reception: RangeReception) -> [UInt8] {
+    package static func encode(_ reception: RangeFetchStatus) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
         writer.write(reception.state.rawValue)
         writer.write(ringRanges: reception.held)
-        let words: [UInt8] = Array(reception.words.utf8.prefix(maximumWordByteCount))
+        let words: [UInt8] = Array(reception.waitReason.utf8.prefix(maximumReasonByteCount))
         writer.writeLength(words.count)
         writer.write(words)
         return writer.array()
     }
 
-    package static func decodeReception(_ body: [UInt8]) throws(DecodingError) -> RangeReception {
+    package static func decodeReception(_ body: [UInt8]) throws(DecodingError) -> RangeFetchStatus {
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
-        guard let state = RangeReception.State(rawValue: try reader.readUInt8()) else {
+        guard let state = RangeFetchStatus.State(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: 0, what: "an unknown state of a reception")
         }
         let held: TokenRanges = try reader.readRingRanges(limit: maximumRangeCount)
         let count: Int = try reader.readLength()
-        guard count <= maximumWordByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
+        guard count <= maximumReasonByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
         let words = String(decoding: try reader.readArray(count), as: UTF8.self)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
-        return RangeReception(state: state, held: held, words: words)
+        return RangeFetchStatus(state: state, held: held, words: words)
     }
 }
 
 /// A node's progress in fetching its ranges for a ring change.
-package struct RangeReception: Sendable, Hashable {
+package struct RangeFetchStatus: Sendable, Hashable {
     package enum State: UInt8, Sendable {
         case running = 1
         /// The node is blocked for the reason in `words`, and keeps retrying.
@@ -97,11 +97,11 @@ package struct RangeReception: Sendable, Hashable {
     package var state: State
     /// The ranges that the node has fetched completely.
     package var held: TokenRanges
-    package var words: String
+    package var waitReason: String
 
     package init(state: State, held: TokenRanges, words: String) {
         self.state = state
         self.held = held
-        self.words = words
+        self.waitReason = words
     }
 }

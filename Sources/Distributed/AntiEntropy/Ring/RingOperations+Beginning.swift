@@ -78,7 +78,7 @@ extension RingOperations {
                 }
             } catch RingChangeRefused.superseded {
                 guard time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
-            } catch let refusal as RingChangeRefused where refusal.isAboutTurn {
+            } catch let refusal as RingChangeRefused where refusal.isConflict {
                 // The changes of dead nodes unblock each other, so the conflicting change will end.
                 let mayWait: Bool = waitsForTurn || dead(present).map(present.lostNodes.contains) == true
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
@@ -143,9 +143,9 @@ extension RingOperations {
             await self.note(change, "Waiting for \(names) to answer before the change begins")
             try await self.lookAround(for: change, since: present)
         }
-        if let replaced = change.replaced { try await witness.waitUntilUnheard(replaced) }
-        if change.kind == .remove, await witness.isHeard(change.node) {
-            try await witness.waitUntilUnheard(change.node)
+        if let replaced = change.replaced { try await witness.waitUntilSeenDown(replaced) }
+        if change.kind == .remove, await witness.isSeenAlive(change.node) {
+            try await witness.waitUntilSeenDown(change.node)
         }
         if change.kind == .replication, !change.isForced {
             try await witness.confirmDeadDatacenters(of: plan(change, in: begun))
@@ -205,7 +205,7 @@ extension RingOperations {
         var open: [NodeID] = wanted.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
             // A node that has come up since the barrier would keep the ranges that it still believes it owns.
-            let current: [NodeID] = await barrier.ask(.settle, present.placementEpoch, asked)
+            let current: [NodeID] = await barrier.runPhase(.settle, present.placementEpoch, asked)
             for node in asked where !current.contains(node) {
                 note(change, "Waiting for \(node) to answer before the change begins")
             }
@@ -242,7 +242,7 @@ extension RingOperations {
 
 extension RingChangeRefused {
     /// Whether the only obstacle is another change.
-    fileprivate var isAboutTurn: Bool {
+    fileprivate var isConflict: Bool {
         switch self {
         case .busy, .changingReplication: true
         default: false

@@ -4,7 +4,7 @@ import Environment
 package import Primitives
 
 /// The outcome of a ring change.
-package enum RingChangeEnd: Sendable, Hashable {
+package enum RingChangeOutcome: Sendable, Hashable {
     case done
     case aborted
 }
@@ -19,7 +19,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case notMember
     case timedOut
     /// A node that was declared lost still responds to a peer.
-    case isHeard(NodeID)
+    case isSeenAlive(NodeID)
     /// A cleanup has kept ranges of these keyspaces, because their new owners may not have them.
     case retainsRanges(keyspaces: [String])
     /// A cleanup has kept ranges of these keyspaces, which this node owns again and has yet to repair.
@@ -40,7 +40,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .noBarrier(let nodes):
             "These required nodes do not respond: " + nodes.map(\.description).joined(separator: ", ")
                 + ". Start them; if they are permanently lost, replace or remove them first"
-        case .isHeard(let node): "Node \(node) is not lost: it still answers another node"
+        case .isSeenAlive(let node): "Node \(node) is not lost: it still answers another node"
         case .retainsRanges(let keyspaces):
             "This node holds ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
                 + "Run 'nodetool rebuild' on the new owners, or 'nodetool cleanup --force' here to delete the ranges anyway"
@@ -120,7 +120,7 @@ extension RingOperations {
             }
             try before.checkDeparture(of: local, isForced: isForced)
             let kept: [String] = before.keyspaces(unstreamedAt: local)
-            guard isForced || kept.isEmpty else { throw RingChangeRefused.keepsUnstreamed(keyspaces: kept) }
+            guard isForced || kept.isEmpty else { throw RingChangeRefused.retainsUnstreamed(keyspaces: kept) }
             return (request, member)
         }
         return id
@@ -182,7 +182,7 @@ extension RingOperations {
     /// - Parameter tell: called periodically with the progress, if this node drives the change.
     package func end(
         of id: UUID, _ tell: @Sendable (Progress) -> Void = { _ in }
-    ) async throws -> RingChangeEnd {
+    ) async throws -> RingChangeOutcome {
         var last: RingChange?
         while !isStopped, let metadata = parts.log.current {
             guard let change = metadata.change(id) else {
@@ -249,7 +249,7 @@ extension RingOperations {
 
     /// Removes a node immediately, without streaming its data.
     package func assassinate(_ node: NodeID) async throws {
-        if await witness.isHeard(node) { try await witness.waitUntilUnheard(node) }
+        if await witness.isSeenAlive(node) { try await witness.waitUntilSeenDown(node) }
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
         if let present = parts.log.current, let member = present.member(node), member.state == .normal {
@@ -296,7 +296,7 @@ extension ClusterMetadata {
             topology.placement(for: strategy).distinctSets.contains { set in
                 set.natural.contains(node) && set.natural.allSatisfy { $0 == node || lostNodes.contains($0) }
             }
-        }.flatMap(\.keyspaces).filter { !ClusterMetadata.ownKeyspaces.contains($0) }
+        }.flatMap(\.keyspaces).filter { !ClusterMetadata.builtInKeyspaces.contains($0) }
         return Set(owned + keyspaces(unstreamedAt: node)).sorted()
     }
     /// Throws if no node would remain or, unless `isForced`, fewer nodes than a replication factor.

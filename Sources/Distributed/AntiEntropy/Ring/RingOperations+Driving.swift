@@ -24,7 +24,7 @@ extension RingOperations {
                 continue
             } catch {
                 note(change, "\(error)")
-                do { try await host.time.sleep(for: settings.pause) } catch { return }
+                do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
             }
         }
     }
@@ -75,19 +75,19 @@ extension RingOperations {
         var words: [String] = []
         var fetching: [NodeID] = []
         for (node, needed) in gains {
-            let reception: RangeReception? = await reception(of: change.id, at: node, in: metadata)
+            let reception: RangeFetchStatus? = await reception(of: change.id, at: node, in: metadata)
             let held: TokenRanges = reception?.held ?? TokenRanges.none
             open = open.union(needed.subtracting(held))
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
                 words.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
             }
-            if let reception, !reception.words.isEmpty { words.append("\(node): \(reception.words)") }
+            if let reception, !reception.waitReason.isEmpty { words.append("\(node): \(reception.waitReason)") }
         }
         let ready: TokenRanges = remaining.subtracting(open)
         let affected: TokenRanges = remaining.union(change.handedOver)
         let share: Double = affected.share > 0 ? 1 - remaining.subtracting(ready).share / affected.share : 1
-        report(change, Progress(share: share, words: words.joined(separator: "; "), fetching: fetching))
+        report(change, Progress(share: share, waitReason: words.joined(separator: "; "), fetching: fetching))
         let now: UInt64 = host.time.monotonicNanoseconds
         let isDue: Bool = now &- (handedOverAt[change.id] ?? 0) >= UInt64(settings.handOverInterval / .nanoseconds(1))
         if !ready.isEmpty, ready == remaining || isDue {
@@ -102,11 +102,11 @@ extension RingOperations {
         for id in drivenThroughout { bypassed[id, default: []].insert(node) }
     }
 
-    private func reception(of id: UUID, at node: NodeID, in metadata: ClusterMetadata) async -> RangeReception? {
+    private func reception(of id: UUID, at node: NodeID, in metadata: ClusterMetadata) async -> RangeFetchStatus? {
         if node == local {
             // Polling the other receivers may have taken a long time.
             guard confidence.update(metadata) else { return nil }
-            let reception: RangeReception? = await receptions.proceed(with: id, in: metadata)
+            let reception: RangeFetchStatus? = await receptions.proceed(with: id, in: metadata)
             await receptions.reportBypassed(in: id) { await self.noteBypassed($0) }
             return reception
         }
@@ -134,7 +134,7 @@ extension RingOperations {
         let now: UInt64 = host.time.monotonicNanoseconds
         let since: UInt64 = arrivalsSince[change.id] ?? now
         arrivalsSince[change.id] = since
-        if now &- since >= UInt64(settings.arrivalPatience / .nanoseconds(1)) { return true }
+        if now &- since >= UInt64(settings.pendingWritesTimeout / .nanoseconds(1)) { return true }
         try await host.time.sleep(for: settings.interval)
         return false
     }
@@ -162,7 +162,7 @@ extension RingOperations {
             regainsRepaired[change.id] = try await repairRegained(by: change, in: metadata)
         }
         let repaired: Set<RegainedRanges> = regainsRepaired[change.id] ?? []
-        if change.kind == .leave, change.node == local, let words = await parts.takeLeave() {
+        if change.kind == .leave, change.node == local, let words = await parts.drainBeforeLeaving() {
             note(change, words)
             return try await host.time.sleep(for: settings.interval)
         }
@@ -198,12 +198,12 @@ extension RingOperations {
 
     func note(_ change: RingChange, _ words: String) {
         let known: Progress? = progress[change.id]
-        report(change, Progress(share: known?.share ?? 0, words: words, fetching: known?.fetching ?? []))
+        report(change, Progress(share: known?.share ?? 0, waitReason: words, fetching: known?.fetching ?? []))
     }
 
     private func report(_ change: RingChange, _ present: Progress) {
-        let former: String = progress[change.id]?.words ?? ""
+        let former: String = progress[change.id]?.waitReason ?? ""
         progress[change.id] = present
-        if !present.words.isEmpty, present.words != former { parts.waits(change, present.words) }
+        if !present.waitReason.isEmpty, present.waitReason != former { parts.waits(change, present.waitReason) }
     }
 }

@@ -9,8 +9,8 @@ extension RingOperations {
         guard !lost.contains(local) else { throw RingFailure.isSelf }
         for node in lost.sorted() {
             guard parts.log.current?.member(node) != nil else { throw RingChangeRefused.unknownNode(node) }
-            if parts.liveness.isAlive(node) { throw RingFailure.isHeard(node) }
-            if await witness.isHeard(node) { throw RingFailure.isHeard(node) }
+            if parts.liveness.isAlive(node) { throw RingFailure.isSeenAlive(node) }
+            if await witness.isSeenAlive(node) { throw RingFailure.isSeenAlive(node) }
         }
         let survivors: [NodeID] = parts.log.current?.survivors(lost) ?? []
         try await parts.log.recoverVoters(without: lost, formats: await parts.commonFormats(survivors))
@@ -51,7 +51,7 @@ extension RingOperations {
     @discardableResult
     func declareLost(_ node: NodeID) async throws -> Bool {
         guard parts.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
-        try await witness.waitUntilUnheard(node)
+        try await witness.waitUntilSeenDown(node)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             guard let member = before.member(node), member.state != .left else { return nil }
             var after: ClusterMetadata = before

@@ -41,7 +41,7 @@ extension RingOperations {
     func repair(_ recovered: [RebuildPlan.Recovery]) async throws {
         guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
         let topology: Topology = Topology(metadata, local: local)
-        let cuts: RepairCuts = RepairCuts()
+        let cuts: RepairFlushTimes = RepairFlushTimes()
         for table in parts.repairTables() {
             var options: RepairOptions = RepairOptions(keyspace: table.keyspace)
             for range in TokenRanges(recovered.filter { $0.keyspace == table.keyspace }.flatMap(\.ranges.ranges)).ranges
@@ -54,12 +54,12 @@ extension RingOperations {
         }
     }
 
-    func repair(_ target: RepairTarget, _ cuts: RepairCuts, in metadata: ClusterMetadata) async throws {
+    func repair(_ target: RepairTarget, _ cuts: RepairFlushTimes, in metadata: ClusterMetadata) async throws {
         try Task.checkCancellation()
         do {
             try await LoopWork<Void, any Error>("repair recovered ranges", on: host.loops[0], of: host) { [parts] in
                 try await RepairSession(
-                    target, RepairManner(), local: parts.local, messenger: parts.messenger, host: parts.host,
+                    target, RepairStrategy(), local: parts.local, messenger: parts.messenger, host: parts.host,
                     loop: parts.host.loops[0], cuts: cuts
                 ).run()
             }.value()
@@ -68,7 +68,7 @@ extension RingOperations {
             guard parts.repairTables().contains(where: { $0.id == target.table.id }) else { return }
             throw RingFailure.unrepaired(
                 table: "\(target.table.keyspace).\(target.table.name)",
-                reason: failure.words { metadata.member($0)?.internode.hostText ?? $0.description })
+                reason: failure.message { metadata.member($0)?.internode.hostText ?? $0.description })
         }
     }
 
@@ -210,9 +210,9 @@ struct RebuildPlan: Sendable {
                     let (sources, down): ([NodeID], [NodeID]) = RebuildPlan.sources(
                         placed.replicas, local, datacenter, topology, isAlive,
                         needsAll: RebuildPlan.mayBeRecovered(placed, of: name, in: metadata))
-                    if !ClusterMetadata.ownKeyspaces.contains(name) { missing.formUnion(down) }
+                    if !ClusterMetadata.builtInKeyspaces.contains(name) { missing.formUnion(down) }
                     if !sources.isEmpty { bySources[sources, default: []] += placed.range.unwrapped }
-                    let isExcused: Bool = open.isEmpty || ClusterMetadata.ownKeyspaces.contains(name)
+                    let isExcused: Bool = open.isEmpty || ClusterMetadata.builtInKeyspaces.contains(name)
                     if !sources.isEmpty || isExcused { continue }
                     guard datacenter == nil, placed.replicas.natural == [local] else { throw failure }
                     soleReplicaFailure = soleReplicaFailure ?? failure

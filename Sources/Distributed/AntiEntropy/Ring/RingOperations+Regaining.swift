@@ -54,7 +54,7 @@ extension RingOperations {
     /// - Returns: the ranges that were repaired. The change does not wait for the others, which stay retained.
     func repairRegained(by change: RingChange, in metadata: ClusterMetadata) async throws -> Set<RegainedRanges> {
         let after: ClusterMetadata = try metadata.ending(change.id, after: change.stepEpoch)
-        let cuts: RepairCuts = RepairCuts()
+        let cuts: RepairFlushTimes = RepairFlushTimes()
         var repaired: Set<RegainedRanges> = []
         for regained in after.regainedRanges(since: metadata) {
             guard regained.replicas.allSatisfy({ isReady($0, in: metadata) }) else { continue }
@@ -99,7 +99,7 @@ extension RingOperations {
 
     private func releaseRegained() async {
         defer { releasing = nil }
-        var pause: Duration = settings.pause
+        var pause: Duration = settings.retryDelay
         while !isStopped {
             do { try await host.time.sleep(for: pause) } catch { return }
             guard let metadata = parts.log.current, !ownedUnstreamed(in: metadata).isEmpty else { return }

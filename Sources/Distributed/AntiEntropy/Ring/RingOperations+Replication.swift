@@ -14,13 +14,13 @@ extension RingOperations {
         /// Known only on the node that drives the change.
         package let progress: Progress?
         /// What the change is waiting for, or empty.
-        package let words: String
+        package let waitReason: String
         /// The other node that will begin the change. Only that node knows what delays it.
-        var steward: Member?
+        var initiator: Member?
 
         /// What the change is waiting for, or else where to find that out.
         package var explanation: String {
-            guard words.isEmpty, let address = steward?.internode.hostText else { return words }
+            guard waitReason.isEmpty, let address = initiator?.internode.hostText else { return waitReason }
             return "Waiting for \(address) to begin it. Run 'nodetool ringchanges' on that node for details"
         }
     }
@@ -156,7 +156,7 @@ extension RingOperations {
         guard let metadata = parts.log.current else { return [] }
         var reports: [Report] = metadata.changes.map { change in
             Report(
-                change: change, isQueued: false, progress: progress[change.id], words: words(for: change, in: metadata))
+                change: change, isQueued: false, progress: progress[change.id], waitReason: words(for: change, in: metadata))
         }
         for target in metadata.queuedReplications {
             let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
@@ -164,7 +164,7 @@ extension RingOperations {
                 .min()
                 .map { "Waiting for the change of replication of \($0) to begin" }
             let beginning: String? =
-                waitingToBegin.values.first { $0.target == target }.flatMap { progress[$0.id]?.words }
+                waitingToBegin.values.first { $0.target == target }.flatMap { progress[$0.id]?.waitReason }
                 ?? stewardFailures[target.keyspace] ?? confidence.wait(in: metadata)
             let otherWait: String =
                 lacksNodes(change, in: metadata)
@@ -176,23 +176,23 @@ extension RingOperations {
                 }
                 ?? otherWait
             let other: Member? = stewardMember(in: metadata).flatMap { $0.id == local ? nil : $0 }
-            reports.append(Report(change: change, isQueued: true, progress: nil, words: words, steward: other))
+            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: words, initiator: other))
         }
         for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
         where change.target == nil && metadata.change(change.id) == nil {
             reports.append(
-                Report(change: change, isQueued: true, progress: nil, words: progress[change.id]?.words ?? ""))
+                Report(change: change, isQueued: true, progress: nil, waitReason: progress[change.id]?.waitReason ?? ""))
         }
         for change in requestedChanges where waitingToBegin[change.id] == nil {
             guard let keyspace = replicationsInProgress(in: metadata).first else { break }
             let words: String = "Waiting for the end of the change of replication of \(keyspace)"
-            reports.append(Report(change: change, isQueued: true, progress: nil, words: words))
+            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: words))
         }
         return reports
     }
 
     private func words(for change: RingChange, in metadata: ClusterMetadata) -> String {
-        if let words = progress[change.id]?.words, !words.isEmpty { return words }
+        if let words = progress[change.id]?.waitReason, !words.isEmpty { return words }
         let obstacles: [NodeID] = plan(change, in: metadata).obstacles
         if !obstacles.isEmpty { return change.advice(waitingFor: obstacles) }
         guard !isAlive(change.driver), change.kind != .replication else { return "" }

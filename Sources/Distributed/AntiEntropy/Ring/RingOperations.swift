@@ -23,9 +23,9 @@ package actor RingOperations {
         package var ranges: any RangeKeeper
         /// Transfers the hints and batchlog entries of this leaving node to peers. Returns what it is still waiting
         /// for, or nil if it is done.
-        package var takeLeave: @Sendable () async -> String?
+        package var drainBeforeLeaving: @Sendable () async -> String?
         /// Called when this node is not, or no longer, leaving.
-        package var stay: @Sendable () async -> Void
+        package var cancelLeave: @Sendable () async -> Void
         /// Passes on the data that is stored for a node that has left permanently.
         package var forget: @Sendable (NodeID) async -> Void
         /// Called with what a change that this node drives is waiting for, once per reason.
@@ -33,7 +33,7 @@ package actor RingOperations {
         /// Called with the reason why regained ranges of a keyspace still count as unstreamed.
         package var keepsRegained: @Sendable (_ keyspace: String, _ reason: String) -> Void = { _, _ in }
         /// Returns the newest format version that all given nodes support.
-        package var commonFormats: @Sendable ([NodeID]) async -> Formats = { _ in .newest }
+        package var commonFormats: @Sendable ([NodeID]) async -> FormatVersion = { _ in .newest }
         /// Returns all non-local tables.
         package var repairTables: @Sendable () -> [RepairTable] = { [] }
 
@@ -51,8 +51,8 @@ package actor RingOperations {
             self.keeper = keeper
             self.receiver = receiver
             self.ranges = ranges
-            self.takeLeave = takeLeave
-            self.stay = stay
+            self.drainBeforeLeaving = takeLeave
+            self.cancelLeave = stay
             self.forget = forget
         }
     }
@@ -63,9 +63,9 @@ package actor RingOperations {
         /// The minimum interval between handovers, except for the last one.
         package var handOverInterval: Duration = .seconds(2)
         /// The delay after a failed attempt.
-        package var pause: Duration = .seconds(1)
+        package var retryDelay: Duration = .seconds(1)
         /// How long to wait for pending writes to reach the receivers before a change ends anyway.
-        package var arrivalPatience: Duration = .seconds(30)
+        package var pendingWritesTimeout: Duration = .seconds(30)
         /// The timeout of a metadata change.
         package var changeTimeout: Duration = .seconds(10)
         /// How long a command waits for the live nodes to take part.
@@ -81,7 +81,7 @@ package actor RingOperations {
         /// The fraction of the moving ranges that has been handed over, from 0 to 1.
         package var share: Double
         /// What the change is waiting for, or empty.
-        package var words: String
+        package var waitReason: String
         /// The nodes that are still fetching.
         package var fetching: [NodeID]
     }
@@ -89,14 +89,14 @@ package actor RingOperations {
     let parts: Parts
     let settings: Settings
     let barrier: RingBarrier
-    let receptions: RingReceptions
-    let arrivals: RingArrivals
+    let receptions: IncomingRangeStreams
+    let arrivals: PendingWriteBarrier
     let cleaner: RangeCleaner
     private let reachable: ReachableNodes
     /// Whether a node is up, as far as this one knows.
     nonisolated let isAlive: @Sendable (NodeID) -> Bool
     package nonisolated let confidence: LivenessConfidence
-    package nonisolated let witness: NodeWitness
+    package nonisolated let witness: PeerLivenessCheck
     var host: Host { parts.host }
     var local: NodeID { parts.local }
     private(set) var isStopped = false
@@ -140,7 +140,7 @@ package actor RingOperations {
         let local: NodeID = parts.local
         let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
         self.isAlive = isAlive
-        self.witness = NodeWitness(parts, isAlive: isAlive)
+        self.witness = PeerLivenessCheck(parts, isAlive: isAlive)
         self.confidence = LivenessConfidence(time: parts.host.time, isAlive: isAlive)
         let cleaner = RangeCleaner(
             host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
@@ -151,10 +151,10 @@ package actor RingOperations {
         self.barrier = RingBarrier(
             host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, isAlive: isAlive,
             behind: { epoch, node in log.observed(epoch: epoch, at: node) })
-        let arrivals: RingArrivals = RingArrivals(
+        let arrivals: PendingWriteBarrier = PendingWriteBarrier(
             host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, log: log)
         self.arrivals = arrivals
-        self.receptions = RingReceptions(
+        self.receptions = IncomingRangeStreams(
             host: parts.host, local: parts.local, receiver: parts.receiver, isAlive: isAlive,
             discard: { ranges, id in
                 try await cleaner.discard(ranges)
@@ -173,26 +173,26 @@ package actor RingOperations {
         cleaner.register(on: parts.messenger)
         witness.register { [weak self] in await self?.noteBypassed($0) }
         let log: MetadataLog = parts.log
-        let receptions: RingReceptions = self.receptions
+        let receptions: IncomingRangeStreams = self.receptions
         parts.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
         parts.messenger.handle(.ringPull) { [confidence, messenger = parts.messenger] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
-                throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a change")
+                throw Refusal(code: RingMessages.malformedCode, reason: "no id of a change")
             }
             if let words = log.current.flatMap(confidence.wait(in:)) {
-                return RingMessages.encode(RangeReception(state: .waiting, held: TokenRanges.none, words: words))
+                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, words: words))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
-                throw Refusal(code: RingMessages.refusesUnknown, reason: "The change \(id) is not known here")
+                throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")
             }
             do {
                 try await receptions.reportBypassed(in: id) { [driver = message.sender] node in
                     _ = try await messenger.request(
-                        .hears, node.uuid.bytes, to: driver, timeout: NodeWitness.answerTimeout)
+                        .hears, node.uuid.bytes, to: driver, timeout: PeerLivenessCheck.responseTimeout)
                 }
             } catch MessageFailure.refused(_, TransportFailure.noHandler, _) {
                 // The driver's release does not support this verb.
-            } catch { throw Refusal(code: RingMessages.refusesUnsettled, reason: "\(error)") }
+            } catch { throw Refusal(code: RingMessages.unsettledCode, reason: "\(error)") }
             return RingMessages.encode(reception)
         }
     }
@@ -240,7 +240,7 @@ package actor RingOperations {
         for id in arrivalsSince.keys where metadata.change(id) == nil { arrivalsSince[id] = nil }
         for id in regainsRepaired.keys where metadata.change(id) == nil { regainsRepaired[id] = nil }
         let own: RingChange? = metadata.change(of: local)
-        if own == nil || own?.isAborting == true { await parts.stay() }
+        if own == nil || own?.isAborting == true { await parts.cancelLeave() }
         for change in metadata.changes where change.driver == local { drive(change.id) }
         let gone: [NodeID] = metadata.members.filter { $0.state == .left && $0.id != local }.map(\.id)
         for node in gone where goneNodes.insert(node).inserted { await parts.forget(node) }
@@ -288,7 +288,7 @@ package actor RingOperations {
     /// Pings the members to find the live ones, because a non-member receives no gossip.
     func findReachable(_ members: [Member]) async {
         let others: [NodeID] = members.filter { $0.state != .left && $0.id != local }.map(\.id)
-        reachable.set(await witness.answering(among: others))
+        reachable.set(await witness.responding(among: others))
     }
 }
 

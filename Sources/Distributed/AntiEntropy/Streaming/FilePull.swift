@@ -13,7 +13,7 @@ struct FilePull: Sendable {
     /// The loop that sends the requests.
     let loop: any Loop
 
-    /// - Throws: `StreamTrouble` or a storage error. The partial file is then removed.
+    /// - Throws: `StreamRequestError` or a storage error. The partial file is then removed.
     func run(into ingest: TableIngest) async throws {
         let file: FileIngest = try await ingest.beginFile(offer)
         var waiting: [LoopWork<[UInt8], any Error>] = []
@@ -50,9 +50,9 @@ struct FilePull: Sendable {
                 let request = StreamMessages.FilePiece(
                     session: session, number: offer.number, offset: UInt64(offset + bytes.count),
                     byteCount: UInt32(truncatingIfNeeded: count - bytes.count))
-                let answer: [UInt8] = try await peer.ask(.streamFile, request.encoded())
+                let answer: [UInt8] = try await peer.send(.streamFile, request.encoded())
                 guard !answer.isEmpty, answer.count <= count - bytes.count else {
-                    throw peer.damaged("a piece of a file of another length than asked for")
+                    throw peer.corrupt("a piece of a file of another length than asked for")
                 }
                 bytes += answer
             }
@@ -63,8 +63,8 @@ struct FilePull: Sendable {
     private func checksum() async throws -> UInt32 {
         let request = StreamMessages.FilePiece(
             session: session, number: offer.number, offset: UInt64(offer.byteCount), byteCount: 0)
-        let answer: [UInt8] = try await peer.ask(.streamFile, request.encoded())
-        guard answer.count == 4 else { throw peer.damaged("no checksum of a file") }
+        let answer: [UInt8] = try await peer.send(.streamFile, request.encoded())
+        guard answer.count == 4 else { throw peer.corrupt("no checksum of a file") }
         return answer.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
     }
 }

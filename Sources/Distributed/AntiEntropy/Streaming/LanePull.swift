@@ -36,7 +36,7 @@ final class LanePull: @unchecked Sendable {
 
     /// Fetches all remaining rows in one session.
     ///
-    /// - Throws: `StreamTrouble` or a storage error. `position` then shows the progress.
+    /// - Throws: `StreamRequestError` or a storage error. `position` then shows the progress.
     func run(
         _ session: UUID, into ingest: TableIngest, expectedPartitionCount: Int
     ) async throws {
@@ -71,7 +71,7 @@ final class LanePull: @unchecked Sendable {
             }
             let chunk: [UInt8] = try await waiting.removeFirst().value()
             try peer.checkCancellation()
-            guard !chunk.isEmpty else { throw peer.damaged("rows end without a last chunk") }
+            guard !chunk.isEmpty else { throw peer.corrupt("rows end without a last chunk") }
             let (reached, isLast, rowCount): (StreamPosition?, Bool, Int) = try await ingest.addRows(chunk, on: shard)
             confirmed += 1
             position = reached ?? position
@@ -98,15 +98,15 @@ final class LanePull: @unchecked Sendable {
             var request: StreamMessages.Rows = request
             var chunk: [UInt8] = []
             while true {
-                let answer: [UInt8] = try await peer.ask(.streamRows, request.encoded())
-                guard answer.count >= 4 else { throw peer.damaged("an answer without a length") }
+                let answer: [UInt8] = try await peer.send(.streamRows, request.encoded())
+                guard answer.count >= 4 else { throw peer.corrupt("an answer without a length") }
                 let total = Int(answer[..<4].reduce(UInt32(0)) { $0 << 8 | UInt32($1) })
                 guard total <= StreamMessages.chunkByteCountLimit, answer.count - 4 <= total - chunk.count else {
-                    throw peer.damaged("a chunk of an impossible length")
+                    throw peer.corrupt("a chunk of an impossible length")
                 }
                 chunk += answer[4...]
                 if chunk.count == total { return chunk }
-                guard answer.count > 4 else { throw peer.damaged("a chunk that does not grow") }
+                guard answer.count > 4 else { throw peer.corrupt("a chunk that does not grow") }
                 request.offset = UInt32(truncatingIfNeeded: chunk.count)
             }
         }

@@ -9,7 +9,7 @@ struct FetchedUnit: Sendable {
     let source: NodeID
     let ranges: TokenRanges
     /// The source's state before the stream.
-    var past = StreamedPast()
+    var sourceState = StreamSourceState()
 }
 
 /// The shared state of one pull: its progress with each source, and its cancellation flag.

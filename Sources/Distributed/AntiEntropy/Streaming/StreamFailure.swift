@@ -8,7 +8,7 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
     /// The peer rejected the request.
     case refused(peer: String, table: String, reason: String)
     /// The received data is corrupt or is not what was requested.
-    case damaged(peer: String, table: String, reason: String)
+    case corrupt(peer: String, table: String, reason: String)
     /// This node cannot store the data.
     case storage(StorageError)
     /// A pull with this ID is already running.
@@ -19,7 +19,7 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
         switch self {
         case .unreachable(let peer, let table, let reason): "\(peer) did not answer while streaming \(table): \(reason)"
         case .refused(let peer, let table, let reason): "\(peer) could not stream \(table): \(reason)"
-        case .damaged(let peer, let table, let reason): "\(peer) streamed corrupt data of \(table): \(reason)"
+        case .corrupt(let peer, let table, let reason): "\(peer) streamed corrupt data of \(table): \(reason)"
         case .storage(let failure): "Cannot store streamed data: \(failure)"
         case .isRunning(let id): "A stream with id \(id) is already running"
         case .cancelled: "The stream was cancelled"

@@ -36,7 +36,7 @@ package enum StreamMessages {
         /// The source's last completed truncation of the table before it captured its SSTables.
         package var truncation: Int64 = 0
         /// The source's repair watermarks at that time.
-        package var watermarks = TokenSeconds()
+        package var watermarks = TokenTimeMap()
         /// The tokens in which the source is incomplete. Only sent in response to `acceptsIncomplete`.
         package var lacking: TokenRanges = .none
     }
@@ -72,7 +72,7 @@ package enum StreamMessages {
     }
 
     /// The maximum size of a chunk's piece in one response.
-    static let answerByteCountLimit = 8 << 20
+    static let responseByteCountLimit = 8 << 20
     /// The maximum chunk size, which fits one row and the head of its partition.
     static let chunkByteCountLimit = 1 << 30
 }
@@ -155,7 +155,7 @@ extension StreamMessages.Opened {
                     tokens: tokens, fingerprint: try reader.readUUID()))
         }
         truncation = try reader.readInt64()
-        watermarks = try TokenSeconds(from: &reader)
+        watermarks = try TokenTimeMap(from: &reader)
         if !reader.isAtEnd { lacking = try reader.readRanges() }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
     }

@@ -3,7 +3,7 @@ import Environment
 import Primitives
 
 /// Why a stream request got no usable response.
-enum StreamTrouble: Error {
+enum StreamRequestError: Error {
     /// The session, or the requested part of it, no longer exists. A new session continues the stream.
     case gone
     /// The source has no such table.
@@ -25,9 +25,9 @@ struct StreamPeer: Sendable {
     let control: PullControl
 
     /// - Parameter isOptional: whether older releases lack the verb. Their response counts as empty.
-    /// - Throws: `StreamTrouble`.
-    func ask(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
-        var pause: Duration = settings.pause
+    /// - Throws: `StreamRequestError`.
+    func send(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
+        var pause: Duration = settings.retryDelay
         var start: UInt64 = host.time.monotonicNanoseconds
         while true {
             try checkCancellation()
@@ -37,9 +37,9 @@ struct StreamPeer: Sendable {
             } catch { failure = error }
             switch failure {
             case .refused(_, TransportFailure.noHandler, _) where isOptional: return []
-            case .refused(_, StreamRefusal.gone, _): throw StreamTrouble.gone
-            case .refused(_, StreamRefusal.unknownTable, _): throw StreamTrouble.unknownTable
-            case .refused(_, StreamRefusal.incomplete, let reason): throw StreamTrouble.incomplete(reason: reason)
+            case .refused(_, StreamRefusal.gone, _): throw StreamRequestError.gone
+            case .refused(_, StreamRefusal.unknownTable, _): throw StreamRequestError.unknownTable
+            case .refused(_, StreamRefusal.incomplete, let reason): throw StreamRequestError.incomplete(reason: reason)
             case .refused(_, StreamRefusal.busy, _):
                 // The source is alive and will have capacity later, so restart the timeout.
                 start = host.time.monotonicNanoseconds
@@ -47,37 +47,37 @@ struct StreamPeer: Sendable {
             case .refused(_, let code, let reason):
                 // Transport failures may be transient, but the source's own rejections are permanent.
                 if code < 0xFF00 { throw fail { .refused(peer: $0, table: $1, reason: reason) } }
-            case .malformed(_, let reason): throw fail { .damaged(peer: $0, table: $1, reason: reason) }
+            case .malformed(_, let reason): throw fail { .corrupt(peer: $0, table: $1, reason: reason) }
             case .closed: throw fail { .unreachable(peer: $0, table: $1, reason: "this node is stopping") }
             }
             let waited: UInt64 = host.time.monotonicNanoseconds &- start
-            guard Duration.nanoseconds(Int64(clamping: waited)) < settings.patience else {
-                throw fail { .unreachable(peer: $0, table: $1, reason: StreamPeer.words(failure)) }
+            guard Duration.nanoseconds(Int64(clamping: waited)) < settings.retryTimeout else {
+                throw fail { .unreachable(peer: $0, table: $1, reason: StreamPeer.describe(failure)) }
             }
             try await sleep(pause)
-            pause = min(pause * 2, settings.pause * 16)
+            pause = min(pause * 2, settings.retryDelay * 16)
         }
     }
 
     func sleep(_ duration: Duration) async throws {
         do throws(CancellationError) {
             try await host.time.sleep(for: duration)
-        } catch { throw StreamTrouble.failure(.cancelled) }
+        } catch { throw StreamRequestError.failure(.cancelled) }
     }
 
-    func checkCancellation() throws(StreamTrouble) {
+    func checkCancellation() throws(StreamRequestError) {
         if control.isCancelled || Task.isCancelled { throw .failure(.cancelled) }
     }
 
-    func fail(_ body: (_ peer: String, _ table: String) -> StreamFailure) -> StreamTrouble {
+    func fail(_ body: (_ peer: String, _ table: String) -> StreamFailure) -> StreamRequestError {
         .failure(body(name, table))
     }
 
-    func damaged(_ reason: String) -> StreamTrouble {
-        fail { .damaged(peer: $0, table: $1, reason: reason) }
+    func corrupt(_ reason: String) -> StreamRequestError {
+        fail { .corrupt(peer: $0, table: $1, reason: reason) }
     }
 
-    private static func words(_ failure: MessageFailure) -> String {
+    private static func describe(_ failure: MessageFailure) -> String {
         switch failure {
         case .unreachable: "it cannot be reached"
         case .timedOut: "it did not respond in time"

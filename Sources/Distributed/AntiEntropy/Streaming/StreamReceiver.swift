@@ -134,7 +134,7 @@ package final class StreamReceiver: Sendable {
         willTakeIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        var past = StreamedPast()
+        var past = StreamSourceState()
         watermarks?.holds.begin(table)
         defer { watermarks?.holds.end(table) }
         try await run(id, title, [table: ranges]) { control in
@@ -142,7 +142,7 @@ package final class StreamReceiver: Sendable {
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
             past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
                 try await fetch(
-                    unit, control, host.loops[0], ifIncomplete: willTakeIncomplete.map { .take($0) } ?? .skip)
+                    unit, control, host.loops[0], ifIncomplete: willTakeIncomplete.map { .accept($0) } ?? .skip)
             }.value()
             try await adopt(past.truncation, of: table)
             // Otherwise the caller would go on to its next source after a cleanup.
@@ -202,7 +202,7 @@ package final class StreamReceiver: Sendable {
     /// Waits until no canceled pull can make rows live any more.
     package func waitForCancelledPulls() async throws {
         while state.withLock({ $0.running.contains(where: \.isCancelled) }) {
-            try await host.time.sleep(for: settings.pause)
+            try await host.time.sleep(for: settings.retryDelay)
         }
     }
 
@@ -249,7 +249,7 @@ package final class StreamReceiver: Sendable {
         for table in tables {
             watermarks?.holds.begin(table)
             defer { watermarks?.holds.end(table) }
-            var pasts: [StreamedPast] = []
+            var pasts: [StreamSourceState] = []
             for source in part.sources {
                 let unit = FetchedUnit(table: table, source: source, ranges: ranges)
                 pasts.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
@@ -266,10 +266,10 @@ package final class StreamReceiver: Sendable {
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
     private func fetch(
         _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, ifIncomplete: TablePull.IncompleteSource
-    ) async throws -> StreamedPast {
+    ) async throws -> StreamSourceState {
         var unit: FetchedUnit = wanted
         if let known = state.withLock({ $0.fetched(wanted, for: control.id) }) {
-            unit.past = known.past
+            unit.sourceState = known.sourceState
         } else {
             let peer = StreamPeer(
                 node: unit.source, name: name(unit.source), table: await title(of: unit.table), messenger: messenger,
@@ -278,7 +278,7 @@ package final class StreamReceiver: Sendable {
                 engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
                 ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
                 ifIncomplete: ifIncomplete)
-            unit.past = try await pull.run() ?? StreamedPast()
+            unit.sourceState = try await pull.run() ?? StreamSourceState()
             try await afterFetch(unit.table, unit.source)
         }
         control.noteFetched(unit)
@@ -286,7 +286,7 @@ package final class StreamReceiver: Sendable {
             $0.tableCount += 1
             $0.table = nil
         }
-        return unit.past
+        return unit.sourceState
     }
 
     /// Records a truncation that a source had finished and that this node may have missed, because it joined later.

@@ -13,7 +13,7 @@ final class StreamSession: @unchecked Sendable {
     let peer: NodeID
     let capture: StreamCapture
     /// The response to the open request, kept for retries.
-    let answer: [UInt8]
+    let openResponse: [UInt8]
     /// When the session last received a request.
     var usedAtNanoseconds: UInt64
     private var lanes: [UInt32: StreamLane] = [:]
@@ -26,13 +26,13 @@ final class StreamSession: @unchecked Sendable {
     private static let laneCountLimit = 4_096
 
     init(
-        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ past: StreamedPast, now: UInt64
+        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ past: StreamSourceState, now: UInt64
     ) {
         self.request = request
         self.peer = peer
         self.capture = capture
         self.usedAtNanoseconds = now
-        let rest: (byteCount: Int, partitionCount: Int) = capture.estimatedRest(in: request.ranges)
+        let rest: (byteCount: Int, partitionCount: Int) = capture.estimatedRowStreamSize(in: request.ranges)
         var files: [OfferedFile] = []
         for (number, file) in capture.files.enumerated() {
             files.append(
@@ -40,10 +40,10 @@ final class StreamSession: @unchecked Sendable {
                     number: UInt32(truncatingIfNeeded: number), byteCount: file.byteCount, rowCount: file.rowCount,
                     tokens: file.tokens, fingerprint: file.fingerprint))
         }
-        self.answer =
+        self.openResponse =
             StreamMessages.Opened(
                 restByteCount: rest.byteCount, restPartitionCount: rest.partitionCount, files: files,
-                truncation: past.truncation, watermarks: past.watermarks, lacking: capture.lacking
+                truncation: past.truncation, watermarks: past.watermarks, lacking: capture.incompleteRanges
             ).encoded()
         self.progress = StreamProgress(id: request.pull, title: request.title, peer: peer, isIncoming: false)
         progress.fileTotal = files.count

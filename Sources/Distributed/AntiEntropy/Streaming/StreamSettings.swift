@@ -7,9 +7,9 @@ package struct StreamSettings: Sendable, Hashable {
     /// The timeout of one request, after which it is retried.
     package var requestTimeout: Duration = .seconds(10)
     /// How long requests to an unresponsive node are retried before the pull fails.
-    package var patience: Duration = .seconds(60)
+    package var retryTimeout: Duration = .seconds(60)
     /// The delay after the first failed request. It doubles up to 16 times this value.
-    package var pause: Duration = .milliseconds(100)
+    package var retryDelay: Duration = .milliseconds(100)
     /// The idle timeout of a session.
     package var lease: Duration = .seconds(300)
     /// The maximum number of sessions that this node serves concurrently.
@@ -20,7 +20,7 @@ package struct StreamSettings: Sendable, Hashable {
     package var windowCount: Int = 4
     /// SSTables below this size are merged into the row stream instead of being sent entire. `Int.max` disables
     /// `stream_entire_sstables`.
-    package var wholeByteCount: Int = 256 << 10
+    package var entireSSTableByteCount: Int = 256 << 10
     /// The number of parts of one pull that are fetched concurrently.
     package var partCount: Int = 3
     /// How long a source remembers which nodes fetched a table, so that a concurrent truncation reaches them. It must

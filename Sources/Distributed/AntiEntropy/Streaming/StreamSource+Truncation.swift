@@ -34,7 +34,7 @@ extension StreamSource {
     }
 
     /// Handles the notice that a source has truncated a table that it streamed to this node.
-    func truncatedThere(_ message: IncomingMessage) async throws -> [UInt8] {
+    func handleSourceTruncation(_ message: IncomingMessage) async throws -> [UInt8] {
         let body: [UInt8] = message.body
         guard body.count == 16, let table = UUID(body.span.bytes) else {
             throw Refusal(code: StreamRefusal.malformed, reason: "no id of a table")

@@ -30,8 +30,8 @@ package final class StreamSource: @unchecked Sendable {
     private var opening: Set<UUID> = []
     /// The paths of the SSTables that are being checked.
     private var verifying: Set<String> = []
-    private let near: ByteThrottle
-    private let far: ByteThrottle
+    private let localThrottle: ByteThrottle
+    private let remoteThrottle: ByteThrottle
     private var isStopped = false
     private var isSweeping = false
     /// How often each table has been truncated since startup.
@@ -40,7 +40,7 @@ package final class StreamSource: @unchecked Sendable {
     var fetchers: [UUID: [NodeID: UInt64]] = [:]
     let hasLeft = Hook<@Sendable (NodeID) -> Bool>()
 
-    private static let sweepPause: Duration = .seconds(30)
+    private static let sweepInterval: Duration = .seconds(30)
 
     /// - Parameters:
     ///   - appliedEpoch: the metadata epoch that this node has fully applied.
@@ -65,19 +65,19 @@ package final class StreamSource: @unchecked Sendable {
         self.appliedEpoch = appliedEpoch
         self.isRemote = isRemote
         self.truncate = truncate
-        self.near = ByteThrottle(bytesPerSecond: settings.bytesPerSecond, pacing: .bursty, time: host.time)
-        self.far = ByteThrottle(
+        self.localThrottle = ByteThrottle(bytesPerSecond: settings.bytesPerSecond, pacing: .bursty, time: host.time)
+        self.remoteThrottle = ByteThrottle(
             bytesPerSecond: settings.interDatacenterBytesPerSecond, pacing: .bursty, time: host.time)
     }
 
     /// Registers the handlers of the streaming verbs. Called once, before messages arrive.
     package func register() {
-        messenger.handle(.streamOpen) { [self] in try await answering($0, open) }
-        messenger.handle(.streamFile) { [self] in try await answering($0, piece) }
-        messenger.handle(.streamRows) { [self] in try await answering($0, rows) }
-        messenger.handle(.streamDeletions) { [self] in try await answering($0, deletions) }
-        messenger.handle(.streamClose) { [self] in try await answering($0, close) }
-        messenger.handle(.streamTruncated) { [self] in try await answering($0, truncatedThere) }
+        messenger.handle(.streamOpen) { [self] in try await respond($0, open) }
+        messenger.handle(.streamFile) { [self] in try await respond($0, piece) }
+        messenger.handle(.streamRows) { [self] in try await respond($0, rows) }
+        messenger.handle(.streamDeletions) { [self] in try await respond($0, deletions) }
+        messenger.handle(.streamClose) { [self] in try await respond($0, close) }
+        messenger.handle(.streamTruncated) { [self] in try await respond($0, handleSourceTruncation) }
     }
 
     /// Ends all sessions and rejects further requests.
@@ -91,13 +91,13 @@ package final class StreamSource: @unchecked Sendable {
     /// Changes the throttle; 0 for no limit (`nodetool setstreamthroughput`, `setinterdcstreamthroughput`).
     package func setThroughput(bytesPerSecond: Int, interDatacenter: Int) async {
         await host.loops[0].value { [self] in
-            near.bytesPerSecond = bytesPerSecond
-            far.bytesPerSecond = interDatacenter
+            localThrottle.bytesPerSecond = bytesPerSecond
+            remoteThrottle.bytesPerSecond = interDatacenter
         }
     }
 
     package func throughput() async -> (bytesPerSecond: Int, interDatacenter: Int) {
-        await host.loops[0].value { [self] in (near.bytesPerSecond, far.bytesPerSecond) }
+        await host.loops[0].value { [self] in (localThrottle.bytesPerSecond, remoteThrottle.bytesPerSecond) }
     }
 
     /// Returns the progress of the outgoing streams.
@@ -110,7 +110,7 @@ package final class StreamSource: @unchecked Sendable {
     }
 
     /// Runs a handler and converts its errors into rejections for the peer.
-    private func answering(
+    private func respond(
         _ message: IncomingMessage, _ body: (IncomingMessage) async throws -> [UInt8]
     ) async throws -> [UInt8] {
         if isStopped { throw Refusal(code: StreamRefusal.gone, reason: "this node is stopping") }
@@ -129,7 +129,7 @@ package final class StreamSource: @unchecked Sendable {
         let request = try StreamMessages.Open(message.body)
         if let session = sessions[request.session], session.peer == message.sender, session.request == request {
             session.usedAtNanoseconds = host.time.monotonicNanoseconds
-            return session.answer
+            return session.openResponse
         }
         guard appliedEpoch() >= request.epoch else {
             throw Refusal(code: StreamRefusal.behind, reason: "the epoch \(request.epoch) is not applied here yet")
@@ -144,18 +144,18 @@ package final class StreamSource: @unchecked Sendable {
         // Record the peer before capturing the SSTables, so that a truncation that finishes in the meantime notifies
         // it.
         noteFetcher(message.sender, of: request.table)
-        let past = StreamedPast(
+        let past = StreamSourceState(
             truncation: truncations?.finished(request.table) ?? 0,
-            watermarks: watermarks?.watermarks(request.table, request.ranges) ?? TokenSeconds())
+            watermarks: watermarks?.watermarks(request.table, request.ranges) ?? TokenTimeMap())
         let capture: StreamCapture? = try await engine.capture(
-            table: request.table, ranges: request.ranges, wholeByteCount: settings.wholeByteCount)
+            table: request.table, ranges: request.ranges, wholeByteCount: settings.entireSSTableByteCount)
         guard let capture else {
             throw Refusal(code: StreamRefusal.unknownTable, reason: "this node has no table with id \(request.table)")
         }
         guard count == truncationCounts[request.table] ?? 0, !isStopped else {
             throw Refusal(code: StreamRefusal.busy, reason: "the table is being truncated")
         }
-        guard capture.lacking.isEmpty || request.acceptsIncomplete else {
+        guard capture.incompleteRanges.isEmpty || request.acceptsIncomplete else {
             throw Refusal(
                 code: StreamRefusal.incomplete,
                 reason: "it has lost data in the requested ranges and has not recovered it yet; see nodetool status")
@@ -165,7 +165,7 @@ package final class StreamSource: @unchecked Sendable {
         session.progress.table = await name(of: request.table)
         sessions[request.session] = session
         startSweeping()
-        return session.answer
+        return session.openResponse
     }
 
     private func name(of table: UUID) async -> String? {
@@ -220,9 +220,9 @@ package final class StreamSource: @unchecked Sendable {
         let request = try StreamMessages.FilePiece(message.body)
         let session: StreamSession = try session(request.session, of: message.sender)
         let isFar: Bool = isRemote(session.peer)
-        let limit: Int = (isFar ? far : near).limit(settings.chunkByteCount)
+        let limit: Int = (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount)
         let bytes: [UInt8] = try await session.piece(request, byteCountLimit: limit)
-        try await pay(bytes.count, isFar: isFar)
+        try await throttle(bytes.count, isFar: isFar)
         return bytes
     }
 
@@ -235,7 +235,7 @@ package final class StreamSource: @unchecked Sendable {
         let before: Int = lane.rowCount
         let chunk: [UInt8]
         do {
-            chunk = try await lane.chunk(request, byteCount: (isFar ? far : near).limit(settings.chunkByteCount))
+            chunk = try await lane.chunk(request, byteCount: (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount))
         } catch let error as StorageError {
             // The position of the lane's cursors is now undefined.
             session.forget(request.lane)
@@ -246,8 +246,8 @@ package final class StreamSource: @unchecked Sendable {
         guard offset <= chunk.count, chunk.count <= StreamMessages.chunkByteCountLimit else {
             throw Refusal(code: StreamRefusal.malformed, reason: "a place behind the end of a chunk")
         }
-        let count: Int = min(chunk.count - offset, StreamMessages.answerByteCountLimit)
-        try await pay(count, isFar: isFar)
+        let count: Int = min(chunk.count - offset, StreamMessages.responseByteCountLimit)
+        try await throttle(count, isFar: isFar)
         session.progress.byteCount += count
         var writer = ByteWriter(capacity: 4 + count)
         writer.write(UInt32(truncatingIfNeeded: chunk.count))
@@ -255,8 +255,8 @@ package final class StreamSource: @unchecked Sendable {
         return writer.array()
     }
 
-    private func pay(_ byteCount: Int, isFar: Bool) async throws {
-        guard let wait = (isFar ? far : near).reserve(byteCount) else {
+    private func throttle(_ byteCount: Int, isFar: Bool) async throws {
+        guard let wait = (isFar ? remoteThrottle : localThrottle).reserve(byteCount) else {
             throw Refusal(code: StreamRefusal.busy, reason: "the stream throughput limit is reached")
         }
         if wait > .zero { try await host.time.sleep(for: wait) }
@@ -267,7 +267,7 @@ package final class StreamSource: @unchecked Sendable {
     private func startSweeping() {
         guard !isSweeping else { return }
         isSweeping = true
-        _ = host.loops[0].schedule(after: StreamSource.sweepPause) { [weak self] in self?.sweep() }
+        _ = host.loops[0].schedule(after: StreamSource.sweepInterval) { [weak self] in self?.sweep() }
     }
 
     private func sweep() {

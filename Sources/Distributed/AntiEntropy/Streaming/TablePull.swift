@@ -35,7 +35,7 @@ struct TablePull: Sendable {
         case fail
         /// Reports what the source lacks, and accepts none of its rows.
         case skip
-        case take(IncompleteSourceHook)
+        case accept(IncompleteSourceHook)
     }
 
     private var acceptsIncomplete: Bool {
@@ -49,7 +49,7 @@ struct TablePull: Sendable {
     ///
     /// - Returns: the source's state before the stream, or nil if the table was dropped.
     /// - Throws: `StreamFailure`.
-    func run() async throws -> StreamedPast? {
+    func run() async throws -> StreamSourceState? {
         while true {
             guard let ingest = try await begin() else { return nil }
             do {
@@ -58,7 +58,7 @@ struct TablePull: Sendable {
                     return nil
                 }
                 if !past.lacking.isEmpty {
-                    guard case .take(let willTake) = ifIncomplete else {
+                    guard case .accept(let willTake) = ifIncomplete else {
                         await ingest.abort()
                         return past
                     }
@@ -66,7 +66,7 @@ struct TablePull: Sendable {
                 }
                 switch try await ingest.commit() {
                 case .live: return past
-                case .gone, .truncated: continue
+                case .dropped, .truncated: continue
                 }
             } catch {
                 await ingest.abort()
@@ -83,26 +83,26 @@ struct TablePull: Sendable {
 
     private func failure(_ error: any Error) -> any Error {
         switch error {
-        case StreamTrouble.failure(.cancelled): return StreamFailure.cancelled
-        case StreamTrouble.failure(let failure): return failure
-        case StreamTrouble.gone, StreamTrouble.unknownTable:
+        case StreamRequestError.failure(.cancelled): return StreamFailure.cancelled
+        case StreamRequestError.failure(let failure): return failure
+        case StreamRequestError.gone, StreamRequestError.unknownTable:
             return StreamFailure.unreachable(peer: peer.name, table: peer.table, reason: "its session ended")
-        case StreamTrouble.incomplete(let reason):
+        case StreamRequestError.incomplete(let reason):
             return StreamFailure.refused(peer: peer.name, table: peer.table, reason: reason)
         case StorageError.decoding(let reason):
-            return StreamFailure.damaged(peer: peer.name, table: peer.table, reason: "\(reason)")
+            return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "\(reason)")
         case StorageError.damaged(_, let offset, let reason):
-            return StreamFailure.damaged(peer: peer.name, table: peer.table, reason: "at byte \(offset), \(reason)")
+            return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "at byte \(offset), \(reason)")
         case StorageError.tooLarge(let byteCount, _):
-            return StreamFailure.damaged(peer: peer.name, table: peer.table, reason: "it has \(byteCount) bytes")
+            return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "it has \(byteCount) bytes")
         case let error as StorageError: return StreamFailure.storage(error)
         default: return error
         }
     }
 
     /// Streams all data into `ingest`. Returns nil if the table was dropped on both nodes.
-    private func fill(_ ingest: TableIngest) async throws -> StreamedPast? {
-        var past: StreamedPast?
+    private func fill(_ ingest: TableIngest) async throws -> StreamSourceState? {
+        var past: StreamSourceState?
         let lanes: [LanePull] = engine.shards.indices.compactMap { shard in
             let slice: TokenRanges = ranges.clamped(to: engine.slices.tokens(of: shard))
             return slice.isEmpty ? nil : LanePull(shard: shard, ranges: slice, peer: peer)
@@ -111,14 +111,14 @@ struct TablePull: Sendable {
         var idleCount = 0
         while true {
             var missing: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
-            if missing.isEmpty { return past ?? StreamedPast() }
+            if missing.isEmpty { return past ?? StreamSourceState() }
             var session: UUID = newID()
             do {
                 idleCount += 1
                 guard let opened = try await open(&session, isFirst: past == nil) else { return nil }
                 if case .skip = ifIncomplete, !opened.lacking.isEmpty {
                     await close(session)
-                    return StreamedPast(opened)
+                    return StreamSourceState(opened)
                 }
                 let offered: Set<UUID> = Set(opened.files.map(\.fingerprint))
                 if let known = past, !finished.isSubset(of: offered) || known.truncation != opened.truncation {
@@ -127,13 +127,13 @@ struct TablePull: Sendable {
                     for lane in lanes { lane.rewind() }
                     (past, missing) = (nil, ranges)
                 }
-                if past == nil { past = StreamedPast(opened) } else { past?.add(StreamedPast(opened), missing) }
-                try await takeDeletions(opened, session, into: ingest)
-                try await takeFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
-                try await takeRows(lanes, session, opened, into: ingest)
+                if past == nil { past = StreamSourceState(opened) } else { past?.add(StreamSourceState(opened), missing) }
+                try await fetchDeletions(opened, session, into: ingest)
+                try await fetchFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
+                try await fetchRows(lanes, session, opened, into: ingest)
                 await close(session)
                 return past
-            } catch StreamTrouble.gone {
+            } catch StreamRequestError.gone {
                 await close(session)
                 for lane in lanes { try await ingest.endRows(on: lane.shard) }
                 let left: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
@@ -141,7 +141,7 @@ struct TablePull: Sendable {
                 guard idleCount < TablePull.idleSessionLimit else {
                     throw peer.fail { .unreachable(peer: $0, table: $1, reason: "its sessions end at once") }
                 }
-                try await peer.sleep(peer.settings.pause)
+                try await peer.sleep(peer.settings.retryDelay)
             } catch {
                 await close(session)
                 throw error
@@ -168,7 +168,7 @@ struct TablePull: Sendable {
             let begun: Int64 = truncations?.begun(table) ?? 0
             let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- begun)
             let waited: Duration = .nanoseconds(Int64(clamping: peer.host.time.monotonicNanoseconds &- start))
-            guard opened.truncation < begun, max(age, waited) < peer.settings.patience else {
+            guard opened.truncation < begun, max(age, waited) < peer.settings.retryTimeout else {
                 peer.control.note(peer.node) { progress in
                     progress.table = peer.table
                     guard isFirst else { return }
@@ -180,7 +180,7 @@ struct TablePull: Sendable {
             }
             await close(session)
             session = newID()
-            try await peer.sleep(peer.settings.pause * 8)
+            try await peer.sleep(peer.settings.retryDelay * 8)
         }
         return nil
     }
@@ -192,17 +192,17 @@ struct TablePull: Sendable {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         while true {
             do {
-                return try decode(try await peer.ask(.streamOpen, request.encoded()))
-            } catch StreamTrouble.incomplete where acceptsIncomplete && !request.acceptsIncomplete {
+                return try decode(try await peer.send(.streamOpen, request.encoded()))
+            } catch StreamRequestError.incomplete where acceptsIncomplete && !request.acceptsIncomplete {
                 request.acceptsIncomplete = true
-            } catch StreamTrouble.unknownTable {
+            } catch StreamRequestError.unknownTable {
                 // Either the source has not created the table yet, or this node has not dropped it yet.
                 guard try await TableIngest.begin(table, in: engine) != nil else { return nil }
                 let waited = Int64(clamping: peer.host.time.monotonicNanoseconds &- start)
-                guard Duration.nanoseconds(waited) < peer.settings.patience else {
+                guard Duration.nanoseconds(waited) < peer.settings.retryTimeout else {
                     throw peer.fail { .refused(peer: $0, table: $1, reason: "it has no such table") }
                 }
-                try await peer.sleep(peer.settings.pause * 4)
+                try await peer.sleep(peer.settings.retryDelay * 4)
             }
         }
     }
@@ -210,7 +210,7 @@ struct TablePull: Sendable {
     private func decode(_ answer: [UInt8]) throws -> StreamMessages.Opened {
         do {
             return try StreamMessages.Opened(answer)
-        } catch { throw peer.damaged("\(error)") }
+        } catch { throw peer.corrupt("\(error)") }
     }
 
     /// Closes the session at the source. If the message is lost, the session's lease expires.
@@ -222,20 +222,20 @@ struct TablePull: Sendable {
     // MARK: Data
 
     /// Fetches what self-healing must know if a streamed SSTable is lost. Only whole files can bring shadowed rows.
-    private func takeDeletions(_ opened: StreamMessages.Opened, _ session: UUID, into ingest: TableIngest) async throws
+    private func fetchDeletions(_ opened: StreamMessages.Opened, _ session: UUID, into ingest: TableIngest) async throws
     {
         if opened.files.isEmpty { return }
-        let answer: [UInt8] = try await peer.ask(.streamDeletions, session.bytes, isOptional: true)
+        let answer: [UInt8] = try await peer.send(.streamDeletions, session.bytes, isOptional: true)
         if answer.isEmpty { return }
         try await ingest.inherit(StreamMessages.deletions(in: answer, count: opened.files.count + 1), of: opened.files)
     }
 
-    private func takeFiles(
+    private func fetchFiles(
         _ opened: StreamMessages.Opened, _ session: UUID, _ missing: TokenRanges, into ingest: TableIngest,
         _ finished: inout Set<UUID>, tookOne: () -> Void
     ) async throws {
         for offer in opened.files where !finished.contains(offer.fingerprint) {
-            guard ranges.contains(offer.tokens) else { throw peer.damaged("a file of tokens that were not asked for") }
+            guard ranges.contains(offer.tokens) else { throw peer.corrupt("a file of tokens that were not asked for") }
             guard missing.intersects(offer.tokens) else { continue }
             try await FilePull(peer: peer, session: session, offer: offer, loop: loop).run(into: ingest)
             finished.insert(offer.fingerprint)
@@ -247,7 +247,7 @@ struct TablePull: Sendable {
         }
     }
 
-    private func takeRows(
+    private func fetchRows(
         _ lanes: [LanePull], _ session: UUID, _ opened: StreamMessages.Opened, into ingest: TableIngest
     ) async throws {
         let laneCount: Int = max(1, lanes.count { !$0.isDone })
@@ -271,7 +271,7 @@ struct TablePull: Sendable {
     }
 
     private static func isGone(_ error: (any Error)?) -> Bool {
-        if case StreamTrouble.gone? = error as? StreamTrouble { return true }
+        if case StreamRequestError.gone? = error as? StreamRequestError { return true }
         return false
     }
 }

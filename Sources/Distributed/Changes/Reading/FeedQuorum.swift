@@ -65,7 +65,7 @@ struct FeedQuorum {
             } catch let failure as CoordinationFailure {
                 // Nodes learn of a ring change or a new feed at slightly different times.
                 guard case .readFailed(_, _, _, _, let reasons) = failure, attempt < FeedQuorum.attemptLimit,
-                    reasons.values.contains(where: { $0 == .otherPlacement || $0 == .incompatibleSchema })
+                    reasons.values.contains(where: { $0 == .placementMismatch || $0 == .incompatibleSchema })
                 else { throw failure }
                 try await node.parts.host.time.sleep(for: .milliseconds(10 << attempt))
                 attempt += 1
@@ -85,13 +85,13 @@ struct FeedQuorum {
                 limit: min(limit, max(FeedQuorum.smallestShare, share)), tokens: tokens)
             return (target, request.bytes)
         }
-        let results: [NodeID: Result<[UInt8], MessageFailure>] = await Fanout.ask(
+        let results: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
             .changeRead, requests, timeout: timeout, node, on: shard.replica.store.loop)
-        var answers: [NodeID: ReadAnswer] = [:]
+        var answers: [NodeID: ChangeReadResponse] = [:]
         var failures: [NodeID: ReplicaFailure] = [:]
         for (target, result) in results {
             switch result {
-            case .success(let bytes): answers[target] = try ReadAnswer(bytes)
+            case .success(let bytes): answers[target] = try ChangeReadResponse(bytes)
             case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(rawValue: code) ?? .unknown
             case .failure: break
             }
@@ -127,7 +127,7 @@ struct FeedQuorum {
         plan.readRule(level).shortage(alive: positions) ?? plan.writeRule(level).shortage(alive: positions)
     }
 
-    private func check(_ part: Part, _ answers: [NodeID: ReadAnswer], _ failures: [NodeID: ReplicaFailure], from: Int64)
+    private func check(_ part: Part, _ answers: [NodeID: ChangeReadResponse], _ failures: [NodeID: ReplicaFailure], from: Int64)
         throws
     {
         let plan: ReplicaPlan = part.plan

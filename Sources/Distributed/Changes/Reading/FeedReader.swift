@@ -47,7 +47,7 @@ package struct FeedReader {
     private static let statusTimeout: Duration = .seconds(2)
     /// How long a read waits for writes in flight. A replica that hangs holds them for the write timeout.
     private static let settleWait: Duration = .seconds(3)
-    private static let longestPause: Duration = .milliseconds(100)
+    private static let maximumPollInterval: Duration = .milliseconds(100)
 
     package init(
         _ request: FeedRequest, of base: TableDefinition, replication: TableReplication, _ node: NodeCoordination,
@@ -84,7 +84,7 @@ package struct FeedReader {
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
             }
             try await time.sleep(for: max(.zero, min(pause, deadline - now)))
-            pause = min(pause * 2, FeedReader.longestPause)
+            pause = min(pause * 2, FeedReader.maximumPollInterval)
             eventCount = try feed().eventCount
             status = try await probe()
         }
@@ -136,7 +136,7 @@ package struct FeedReader {
         var (settled, pause): (Int64, Duration) = (status.settled, .milliseconds(1))
         while settled < status.newest, now < deadline {
             try await time.sleep(for: pause)
-            pause = min(pause * 2, FeedReader.longestPause)
+            pause = min(pause * 2, FeedReader.maximumPollInterval)
             settled = try await probe().settled
         }
         return settled
@@ -147,7 +147,7 @@ package struct FeedReader {
         let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
         repeat {
             let earlier: FeedStatus = status
-            if earlier.isTruncating { try await time.sleep(for: FeedReader.longestPause) }
+            if earlier.isTruncating { try await time.sleep(for: FeedReader.maximumPollInterval) }
             status = try await probe()
             if !earlier.isTruncating, status.truncation <= earlier.truncation { return true }
         } while now < deadline
@@ -169,7 +169,7 @@ package struct FeedReader {
             guard now < deadline else {
                 throw CoordinationFailure.readTimedOut(request.level, received: 0, required: 1, hasData: false)
             }
-            if later.isTruncating { try await time.sleep(for: FeedReader.longestPause) }
+            if later.isTruncating { try await time.sleep(for: FeedReader.maximumPollInterval) }
             status = later
         }
     }
@@ -182,18 +182,18 @@ package struct FeedReader {
         while true {
             var known: Int64 = latestTruncation
             if case .after(let position) = request.start { known = max(known, position.history.truncation) }
-            let status: FeedStatus = try await askMembers()
+            let status: FeedStatus = try await queryMembers()
             if status.truncation <= known { return status }
         }
     }
 
     /// Queries all nodes, because any of them can be coordinating a write.
-    private mutating func askMembers() async throws -> FeedStatus {
+    private mutating func queryMembers() async throws -> FeedStatus {
         try checkCancellation()
         let view: ClusterView = quorum.shard.view
         let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
         let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.agreed)).bytes
-        let answers: [NodeID: [UInt8]] = await Fanout.ask(
+        let answers: [NodeID: [UInt8]] = await FeedResponseCollector.send(
             .changeStatus, members.filter(view.responds).map { ($0, body) },
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
         ).compactMapValues { try? $0.get() }

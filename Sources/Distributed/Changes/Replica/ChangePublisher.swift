@@ -15,7 +15,7 @@ struct ChangePublisher {
     private static let timeout: Duration = .seconds(1)
     /// How far a repeated attempt goes ahead of the closed time, to outrun a reader that cannot reach this node.
     private static let leadMicroseconds: Int64 = 200_000
-    private static let pause: Duration = .milliseconds(50)
+    private static let retryDelay: Duration = .milliseconds(50)
 
     /// The caller holds the record's time, which keeps readers behind the later ones too.
     func publish(_ record: ChangeRecord, to log: UUID) async -> Consistency? {
@@ -26,12 +26,12 @@ struct ChangePublisher {
             }
             let targets: UInt64 = plan.positions(where: shard.view.responds)
             let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
-            let answers: [NodeID: [UInt8]] = await Fanout.ask(
+            let answers: [NodeID: [UInt8]] = await FeedResponseCollector.send(
                 .changePublish, plan.nodes(at: targets).map { ($0, body) }, timeout: ChangePublisher.timeout, node,
                 on: shard.replica.store.loop
             ).compactMapValues { try? $0.get() }
             let stored: UInt64 = plan.positions { answers[$0] == [] }
-            let (global, local): (AnswerRule, AnswerRule) = (plan.writeRule(.quorum), plan.writeRule(.localQuorum))
+            let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (plan.writeRule(.quorum), plan.writeRule(.localQuorum))
             if [global, local].allSatisfy({ $0.isMet(by: stored) || !$0.isMet(by: targets) }) {
                 if global.isMet(by: stored) { return .quorum }
                 return local.isMet(by: stored) ? .localQuorum : nil
@@ -40,7 +40,7 @@ struct ChangePublisher {
                 let time: Int64 = closed + Int64(attempt) * ChangePublisher.leadMicroseconds
                 record.stamp.time = clock.next(atLeast: time, isHeld: false)
             } else {
-                do { try await node.parts.host.time.sleep(for: ChangePublisher.pause) } catch { return nil }
+                do { try await node.parts.host.time.sleep(for: ChangePublisher.retryDelay) } catch { return nil }
             }
         }
         return nil

@@ -13,7 +13,7 @@ struct ChangeReplica: Sendable {
     private static var byteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
     /// A shard reads at least this many changes, in case the others have few.
     private static let smallestShare: Int = 256
-    private static let rowsPerTurn: Int = 128
+    private static let rowsPerYield: Int = 128
     private static let drainNanoseconds: UInt64 = 1_000_000_000
 
     func status(_ request: StatusRequest) async -> FeedStatus {
@@ -78,20 +78,20 @@ struct ChangeReplica: Sendable {
         }
     }
 
-    func read(_ request: ReadRequest) async throws -> ReadAnswer {
+    func read(_ request: ReadRequest) async throws -> ChangeReadResponse {
         try await ledger.close(request.through)
         let slices: ShardSlices = node.replica.slices
         let shards: [Int] = node.shards.indices.filter { request.tokens.intersects(slices.tokens(of: $0)) }
         let limit: Int = min(request.limit, max(ChangeReplica.smallestShare, request.limit / max(1, shards.count)))
-        let works: [LoopWork<ReadAnswer, any Error>] = shards.map { index in
+        let works: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
             let shard: ShardCoordination = node.shards[index]
             return LoopWork("read changes", on: shard.replica.store.loop, of: node.parts.host) {
                 try await ChangeReplica.read(request, limit: limit, on: shard)
             }
         }
-        var answer: ReadAnswer = ReadAnswer(through: request.through)
+        var answer: ChangeReadResponse = ChangeReadResponse(through: request.through)
         for work in works {
-            let part: ReadAnswer = try await work.value()
+            let part: ChangeReadResponse = try await work.value()
             answer.through = min(answer.through, part.through)
             answer.schemaEpoch = max(answer.schemaEpoch, part.schemaEpoch)
             answer.incomplete = answer.incomplete.union(part.incomplete)
@@ -109,14 +109,14 @@ struct ChangeReplica: Sendable {
         return answer
     }
 
-    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ReadAnswer
+    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ChangeReadResponse
     {
         let store: ShardStore = shard.replica.store
         guard let log = store.table(request.log), log.writeStages.contains(.feed) else {
             throw ReplicaError.unknownTable(request.log)
         }
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
-        var answer: ReadAnswer = ReadAnswer(
+        var answer: ChangeReadResponse = ChangeReadResponse(
             through: request.through, schemaEpoch: shard.replica.schemaEpoch, incomplete: log.incompleteRanges)
         guard request.start <= request.through else { return answer }
         let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { answer.incomplete.missing(in: $0) })
@@ -131,7 +131,7 @@ struct ChangeReplica: Sendable {
             answer.records.append((entry.time, bytes))
             byteCount += bytes.count
             if byteCount >= byteLimit { answer.through = entry.time }
-            if (index + 1) % rowsPerTurn == 0 { await Task.yield() }
+            if (index + 1) % rowsPerYield == 0 { await Task.yield() }
         }
         if !answer.records.isEmpty { try await shard.replica.waitUntilDurable(position) }
         // Rows that were missing may have been cleaned up, dropped or lost meanwhile.
@@ -142,7 +142,7 @@ struct ChangeReplica: Sendable {
         return answer
     }
 
-    private static func record(at place: IndexPlace, in log: TableStore, _ scratch: inout ByteWriter) async throws
+    private static func record(at place: IndexedRowKey, in log: TableStore, _ scratch: inout ByteWriter) async throws
         -> [UInt8]?
     {
         let (key, clustering): ([UInt8], [UInt8]) = (place.key, place.clustering)
@@ -157,7 +157,7 @@ struct ChangeReplica: Sendable {
         let cursor: ReadCursor = log.unmeteredCursor(
             ReadCommand(partitions: .one(token: place.token, key: key), slices: [.row(clustering)]))
         var found: StoredPartition = StoredPartition()
-        while try !found.take(cursor) { try await cursor.load() }
+        while try !found.consume(cursor) { try await cursor.load() }
         guard let row = found.rows[clustering] else { return nil }
         return try ChangeRecord.bytes(inRow: row.span.bytes)
     }

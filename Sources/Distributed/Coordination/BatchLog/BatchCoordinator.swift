@@ -41,17 +41,17 @@ package final class BatchCoordinator: @unchecked Sendable {
             return
         }
         try check(batch, level)
-        let (id, keepers): (UUID, [NodeID]) = try await keep(batch, level, ticket, timeoutMilliseconds, trace)
+        let (id, keepers): (UUID, [NodeID]) = try await writeToBatchlog(batch, level, ticket, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
-        forget(id, keepers, trace)
+        removeFromBatchlog(id, keepers, trace)
     }
 
     /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still
     /// waiting, so the batch may be ordered after it. A retry skips endpoints that disconnected, as in a rolling
     /// restart.
-    private func keep(
+    private func writeToBatchlog(
         _ batch: [PartitionWrite], _ level: Consistency, _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> (id: UUID, keepers: [NodeID]) {
@@ -114,9 +114,9 @@ package final class BatchCoordinator: @unchecked Sendable {
         else { return [view.local] }
         let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.takesWrites($0.id) }
         // An unresponsive node would only delay the batch.
-        let answering: [Member] = others.filter { !view.isBetterAskedLast($0.id) }
+        let answering: [Member] = others.filter { !view.isLastResort($0.id) }
         var random = EntropyGenerator(host.entropy)
-        let ordered: [NodeID] = BatchPlaces.ordered(
+        let ordered: [NodeID] = BatchlogEndpoints.ordered(
             (answering.isEmpty ? others : answering).map { ($0.id, $0.rack) }, localRack: local.rack, &random)
         if ordered.isEmpty {
             guard level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
@@ -130,39 +130,39 @@ package final class BatchCoordinator: @unchecked Sendable {
         _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
-        let gather = KeeperGather()
+        let gather = BatchlogResponseCollector()
         var keepers: [NodeID] = []
-        for node in try candidates(level) where keepers.count < BatchPlaces.count && !lost.contains(node) {
+        for node in try candidates(level) where keepers.count < BatchlogEndpoints.count && !lost.contains(node) {
             if begin(batch, at: node, gather, timeoutMilliseconds, trace) { keepers.append(node) }
         }
         guard !keepers.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
         gather.expectedCount = keepers.count
         // A write to the local disk has no other deadline.
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
-            gather.timeIsUp()
+            gather.deadlinePassed()
         }
         defer { timer.cancel() }
         let kept: Consistency = keepers.count == 1 ? .one : .two
         switch await gather.wait() {
-        case .kept: return keepers
+        case .stored: return keepers
         case .truncated(let stamp):
-            log.truncations?.hear(stamp)
-            forget(batch.id, keepers, trace)
+            log.truncations?.observe(stamp)
+            removeFromBatchlog(batch.id, keepers, trace)
             return nil
         case .lost(let node):
             lost.insert(node)
-            forget(batch.id, keepers, trace)
+            removeFromBatchlog(batch.id, keepers, trace)
             return nil
         case .timedOut:
-            throw .writeTimedOut(.batchLog, kept, received: gather.keptCount, required: keepers.count)
+            throw .writeTimedOut(.batchLog, kept, received: gather.storedCount, required: keepers.count)
         case .failed:
             throw .writeFailed(
-                .batchLog, kept, received: gather.keptCount, required: keepers.count, failures: gather.failures)
+                .batchLog, kept, received: gather.storedCount, required: keepers.count, failures: gather.failures)
         }
     }
 
     private func begin(
-        _ batch: StoredBatch, at node: NodeID, _ gather: KeeperGather, _ milliseconds: UInt32, _ trace: RequestTrace?
+        _ batch: StoredBatch, at node: NodeID, _ gather: BatchlogResponseCollector, _ milliseconds: UInt32, _ trace: RequestTrace?
     ) -> Bool {
         if node == view.local {
             let log: BatchLog = self.log
@@ -170,7 +170,7 @@ package final class BatchCoordinator: @unchecked Sendable {
                 do {
                     try await log.store(batch)
                     trace?.add("Storing the batch in the batchlog")
-                    gather.kept()
+                    gather.recordStored()
                 } catch ReplicaError.truncated(let stamp) {
                     gather.finish(.truncated(stamp))
                 } catch { gather.fail(node, .unknown) }
@@ -187,7 +187,7 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     /// Removes the batch from the batchlog without waiting. An endpoint that misses the request replays the batch.
-    private func forget(_ batch: UUID, _ keepers: [NodeID], _ trace: RequestTrace?) {
+    private func removeFromBatchlog(_ batch: UUID, _ keepers: [NodeID], _ trace: RequestTrace?) {
         let log: BatchLog = self.log
         for node in keepers {
             if node == view.local {
@@ -203,22 +203,22 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 }
 
-private enum KeeperGatherEnd: Sendable {
-    case kept, timedOut, failed
+private enum BatchlogWriteOutcome: Sendable {
+    case stored, timedOut, failed
     case truncated(Int64)
     case lost(NodeID)
 }
 
 /// Collects the batchlog endpoints' responses. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unchecked Sendable {
+private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, ReplyReceiver, @unchecked Sendable {
     /// Set after all requests are sent, before any response can arrive.
     var expectedCount = 0
-    private(set) var keptCount = 0
+    private(set) var storedCount = 0
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
 
-    func kept() {
-        keptCount += 1
-        if keptCount == expectedCount { finish(.kept) }
+    func recordStored() {
+        storedCount += 1
+        if storedCount == expectedCount { finish(.stored) }
     }
 
     func fail(_ node: NodeID, _ reason: ReplicaFailure) {
@@ -226,21 +226,21 @@ private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unch
         finish(.failed)
     }
 
-    func timeIsUp() { finish(.timedOut) }
+    func deadlinePassed() { finish(.timedOut) }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if body.isEmpty { return kept() }
+        if body.isEmpty { return recordStored() }
         var reader = ByteReader(body)
         finish(.truncated((try? reader.readInt64()) ?? 0))
     }
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {
-        case .refused(_, ReplicaFailure.timedOut.rawValue, _): timeIsUp()
+        case .refused(_, ReplicaFailure.timedOut.rawValue, _): deadlinePassed()
         case .refused(_, let code, _): fail(node, ReplicaFailure(rawValue: code) ?? .unknown)
         // The batch may have been stored before the connection broke.
         case .unreachable: finish(.lost(node))
-        default: timeIsUp()
+        default: deadlinePassed()
         }
     }
 }

@@ -269,12 +269,12 @@ package final class BatchLog: Sendable {
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
             truncation: truncation(before: kept.storedAt, of: kept.mutations), madeAt: kept.storedAt)
-        guard let prepared = await preparedForFeeds(wanted(kept.mutations, storedAt: kept.storedAt)) else {
+        guard let prepared = await preparedForFeeds(replayableWrites(kept.mutations, storedAt: kept.storedAt)) else {
             return false
         }
         // Filter again, because reading images can take a long time.
         let failures: [CoordinationFailure?] = await self.writes.write(
-            wanted(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
+            replayableWrites(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         if isDone { shared.withLock { $0.counters.replayed += 1 } }
@@ -311,7 +311,7 @@ package final class BatchLog: Sendable {
 
     /// Returns the mutations that still need replay: their table exists, it was not truncated after the batch was
     /// stored, and tombstones that shadow them cannot have been purged yet.
-    private func wanted(_ mutations: [[UInt8]], storedAt: Int64) -> [PartitionWrite] {
+    private func replayableWrites(_ mutations: [[UInt8]], storedAt: Int64) -> [PartitionWrite] {
         let age: Int64 = max(0, clock.date &- storedAt) / 1_000_000
         let wanted: [PartitionWrite] = mutations.compactMap { mutation in
             guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),

@@ -6,7 +6,7 @@ struct StoredBatch: Sendable, Equatable {
     /// A version 1 UUID that identifies the coordinator and the time of the batch.
     let id: UUID
     let mutations: [[UInt8]]
-    /// The epoch of the schema that the mutations were encoded for; nil before `Formats.checkedWrites`. Not stored.
+    /// The epoch of the schema that the mutations were encoded for; nil before `FormatVersion.checkedWrites`. Not stored.
     var schemaEpoch: UInt64?
     /// The newest truncation stamp known to the coordinator. Not stored.
     var truncation: Int64?

@@ -27,7 +27,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
+    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         do throws(DecodingError) {
             if verb == .batchStore {
                 store(try BatchMessage.readBatch(body), reply)
@@ -40,7 +40,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    private func store(_ batch: StoredBatch, _ reply: ReplyPlace) {
+    private func store(_ batch: StoredBatch, _ reply: ReplyAddress) {
         host.background.run("keep a batch", on: loop) { [self] in
             do {
                 try await log.store(batch)

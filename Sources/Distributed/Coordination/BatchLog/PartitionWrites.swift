@@ -39,7 +39,7 @@ package final class PartitionWrites: Sendable {
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
         let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
-        if let writer = writerOfAll(writes), writer.replica.store.loop.isCurrent {
+        if let writer = commonWriter(writes), writer.replica.store.loop.isCurrent {
             return await PartitionWrites.write(writes, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
                 .map { error in error.map { $0 as? CoordinationFailure ?? unknown } }
         }
@@ -63,7 +63,7 @@ package final class PartitionWrites: Sendable {
     }
 
     /// Returns nil unless all writes belong to the same shard.
-    private func writerOfAll(_ writes: [PartitionWrite]) -> WriteCoordinator? {
+    private func commonWriter(_ writes: [PartitionWrite]) -> WriteCoordinator? {
         guard let shard = writes.first.map({ node.slices.shard(of: $0.token) }) else { return nil }
         return writes.allSatisfy { node.slices.shard(of: $0.token) == shard } ? writers[shard] : nil
     }
@@ -83,12 +83,12 @@ package final class PartitionWrites: Sendable {
                     timeoutMilliseconds: timeoutMilliseconds,
                     observer: outcomes, tag: UInt64(place), trace: trace)
             } catch { outcomes.coordinatedWriteEnded(UInt64(place), error) }
-            if place % writesInATurn == writesInATurn - 1 { await Task.yield() }
+            if place % writesPerYield == writesPerYield - 1 { await Task.yield() }
         }
         return await outcomes.wait()
     }
 
-    private static let writesInATurn = 32
+    private static let writesPerYield = 32
 }
 
 /// Waits for coordinated writes whose tags count from 0. Confined to its loop; `Sendable` is unchecked for that reason.

@@ -52,7 +52,7 @@ package final class ChangeCapture: @unchecked Sendable {
     }
 
     /// Switches to a schema, and returns the IDs of the tables whose writes need this stage.
-    func take(_ schema: Schema) -> [UUID] {
+    func configure(_ schema: Schema) -> [UUID] {
         feeds = [:]
         for (base, log) in schema.changeFeeds {
             feeds[base.id] = Feed(log: log.id, eventCount: log.changeFeed?.eventCount ?? 0)
@@ -234,7 +234,7 @@ package final class ChangeCapture: @unchecked Sendable {
 
     private func admits(_ stamp: ChangeStamp) -> Bool {
         #if PLANTS
-        if Plant.isOn(.storeChangeBehindClosedTime), stamp.time > 0 { return true }
+        if InjectedBug.isEnabled(.storeChangeBehindClosedTime), stamp.time > 0 { return true }
         #endif
         return stamper.clock.admits(stamp.time) || stamp.isPublished
     }

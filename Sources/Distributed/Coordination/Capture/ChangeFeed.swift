@@ -36,7 +36,7 @@ package struct ChangeFeed: Hashable, Sendable {
 
     /// The warning for enabling `cdc` on a table before all nodes support change feeds.
     package static func upgradeWarning(for table: TableDefinition) -> String {
-        "The change feed needs formats \(Formats.changeFeeds). Once 'nodetool upgrade' shows them, "
+        "The change feed needs formats \(FormatVersion.changeFeeds). Once 'nodetool upgrade' shows them, "
             + "run ALTER TABLE \(table.keyspace).\(table.name) WITH cdc = true"
     }
 

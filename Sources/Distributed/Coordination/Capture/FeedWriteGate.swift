@@ -15,7 +15,7 @@ package final class FeedWriteGate {
 
     /// How long writes wait for a truncation whose coordinator has died.
     private static let leaseNanoseconds: UInt64 = 5_000_000_000
-    private static let pause: Duration = .milliseconds(10)
+    private static let pollInterval: Duration = .milliseconds(10)
 
     init(time: any TimeSource) {
         self.time = time
@@ -42,7 +42,7 @@ package final class FeedWriteGate {
     package func enter(_ tables: Set<UUID>, byNanoseconds deadline: UInt64) async throws -> Bool {
         while tables.contains(where: isClosed) {
             guard time.monotonicNanoseconds < deadline else { return false }
-            try await time.sleep(for: FeedWriteGate.pause)
+            try await time.sleep(for: FeedWriteGate.pollInterval)
         }
         for table in tables { activeCounts[table, default: 0] += 1 }
         return true

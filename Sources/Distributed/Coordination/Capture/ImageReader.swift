@@ -37,7 +37,7 @@ package struct ImageReader {
             let page: MergedPage = try await shard.reads.page(
                 request, try shard.view.plan(for: replication, token), .quorum, policy,
                 timeoutMilliseconds: timeoutMilliseconds)
-            _ = try found.take(page.cursor(isReversed: false))
+            _ = try found.consume(page.cursor(isReversed: false))
             guard let covered = page.covered else { break }
             command = command.after(covered)
         } while !command.slices.isEmpty

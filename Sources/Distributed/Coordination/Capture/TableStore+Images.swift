@@ -9,7 +9,7 @@ extension TableStore {
         do { command = try definition.imageCommand(for: mutation) } catch { throw .decoding(error) }
         let cursor: ReadCursor = unmeteredCursor(command)
         var image: StoredPartition = StoredPartition()
-        while try !image.take(cursor) { try await cursor.load() }
+        while try !image.consume(cursor) { try await cursor.load() }
         return image
     }
 }

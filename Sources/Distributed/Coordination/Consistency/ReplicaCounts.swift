@@ -12,7 +12,7 @@ package struct ReplicaCounts: Sendable, Hashable {
     }
 
     /// Whether replicas are counted per datacenter. If not, all replicas count as local.
-    package let knowsDatacenters: Bool
+    package let isDatacenterAware: Bool
     /// The datacenters that have replicas, sorted by name.
     package let datacenters: [Datacenter]
     /// The total over all datacenters; nil if every node is a replica.
@@ -28,10 +28,10 @@ package struct ReplicaCounts: Sendable, Hashable {
         self.localFactor = strategy.factor(in: localDatacenter) ?? strategy.totalFactor ?? 0
         if case .networkTopology(let factors) = strategy {
             self.datacenters = factors.map { Datacenter(name: $0.datacenter, factor: $0.factor) }
-            self.knowsDatacenters = true
+            self.isDatacenterAware = true
         } else {
             self.datacenters = []
-            self.knowsDatacenters = false
+            self.isDatacenterAware = false
         }
     }
 
@@ -40,7 +40,7 @@ package struct ReplicaCounts: Sendable, Hashable {
     /// - Parameter nodeCount: the replica count to use if the strategy makes every node a replica.
     package func required(_ consistency: Consistency, nodeCount: Int = 1) -> Int {
         let total: Int = factor ?? nodeCount
-        let local: Int = knowsDatacenters ? localFactor : total
+        let local: Int = isDatacenterAware ? localFactor : total
         switch consistency {
         case .any, .one, .localOne, .nodeLocal: return 1
         case .two: return 2
@@ -49,7 +49,7 @@ package struct ReplicaCounts: Sendable, Hashable {
         case .all: return total
         case .localQuorum, .localSerial: return local / 2 + 1
         case .eachQuorum:
-            return knowsDatacenters ? datacenters.reduce(0) { $0 + $1.factor / 2 + 1 } : total / 2 + 1
+            return isDatacenterAware ? datacenters.reduce(0) { $0 + $1.factor / 2 + 1 } : total / 2 + 1
         }
     }
 }

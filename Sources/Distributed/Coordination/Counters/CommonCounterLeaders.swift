@@ -28,7 +28,7 @@ struct CommonCounterLeaders {
             let usableAt: UInt64 = view.messages.isSilent(node) ? UInt64.max : max(now, avoided[node] ?? 0)
             return (usableAt, spansDatacenters || plan.set.isLocal[position] ? 0 : 1, position)
         }
-        return (0..<min(plan.set.natural.count, AnswerRule.maximumReplicaCount))
+        return (0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount))
             .filter { allowed & 1 << UInt64($0) != 0 }
             .sorted { rank($0) < rank($1) }
     }

@@ -10,7 +10,7 @@ import Storage
 ///                                                                                └─▶ await level and commit log
 ///
 /// A leader adds to the count stored locally under its counter ID, and the result replaces that count on all replicas
-/// (`CountNumbers`). This is also correct after a restart: no other node writes under this ID, and a write is in the
+/// (`CounterClock`). This is also correct after a restart: no other node writes under this ID, and a write is in the
 /// commit log before it is acknowledged. A node that may have lost data uses a new ID (`TableStore.counterID`), and
 /// does not lead while its range is incomplete.
 ///
@@ -24,12 +24,12 @@ package final class CounterCoordinator: @unchecked Sendable {
     private let host: Host
     private let locks = PartitionLocks()
     private var scratch = ByteWriter(capacity: 16)
-    private var numbers: CountNumbers
+    private var counterClock: CounterClock
     private var commonLeaders: CommonCounterLeaders
 
     /// - Parameter generation: must be greater than at any earlier start of this node.
     package init(view: ClusterView, replica: ReplicaShard, writes: WriteCoordinator, host: Host, generation: Int32) {
-        self.numbers = CountNumbers(generation: generation)
+        self.counterClock = CounterClock(generation: generation)
         self.commonLeaders = CommonCounterLeaders(view: view, time: host.time)
         self.view = view
         self.replica = replica
@@ -47,7 +47,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         _ deltas: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
         incarnation: UInt64? = nil, trace: RequestTrace? = nil
     ) async throws(CoordinationFailure) {
-        let rule: AnswerRule = try attainableRule(plan, level)
+        let rule: ConsistencyRequirement = try attainableRule(plan, level)
         let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
         let canLead: Bool = plan.isLocalReader && !isIncomplete(table, for: deltas)
         let hasFeed: Bool = table?.writeStages.contains(.feed) == true
@@ -81,7 +81,7 @@ package final class CounterCoordinator: @unchecked Sendable {
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
                 request.write(to: &link.output)
                 link.end()
-                return try end(await leader.wait(), level, rule, node)
+                return try checkLeaderResponse(await leader.wait(), level, rule, node)
             } catch {
                 guard case .unavailable = error else {
                     if hasFeed { commonLeaders.noteFailure(of: node) }
@@ -103,8 +103,8 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// - Throws: `.unavailable` if too few replicas accept writes.
-    private func attainableRule(_ plan: ReplicaPlan, _ level: Consistency) throws(CoordinationFailure) -> AnswerRule {
-        let rule: AnswerRule = plan.writeRule(level)
+    private func attainableRule(_ plan: ReplicaPlan, _ level: Consistency) throws(CoordinationFailure) -> ConsistencyRequirement {
+        let rule: ConsistencyRequirement = plan.writeRule(level)
         if let shortage = rule.shortage(alive: view.writable(of: plan)) {
             throw .unavailable(level, required: shortage.required, alive: shortage.alive)
         }
@@ -122,7 +122,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     private func leaders(_ plan: ReplicaPlan, _ alive: UInt64) -> [Int] {
         var near: [Int] = []
         var far: [Int] = []
-        for position in 0..<min(plan.set.natural.count, AnswerRule.maximumReplicaCount)
+        for position in 0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount)
         where alive & 1 << UInt64(position) != 0 {
             if plan.set.isLocal[position] { near.append(position) } else { far.append(position) }
         }
@@ -132,15 +132,15 @@ package final class CounterCoordinator: @unchecked Sendable {
         return near + far
     }
 
-    private func end(
-        _ end: Result<[UInt8], MessageFailure>, _ level: Consistency, _ rule: AnswerRule, _ leader: NodeID
+    private func checkLeaderResponse(
+        _ end: Result<[UInt8], MessageFailure>, _ level: Consistency, _ rule: ConsistencyRequirement, _ leader: NodeID
     ) throws(CoordinationFailure) {
         let unknown = CoordinationFailure.writeTimedOut(.counter, level, received: 0, required: rule.needed)
         switch end {
         case .success(let body):
             let failure: CoordinationFailure?
             do throws(DecodingError) {
-                failure = try CounterAnswer.read(body.span.bytes, level)
+                failure = try CounterResponse.read(body.span.bytes, level)
             } catch { throw unknown }
             if let failure { throw failure }
         case .failure(.refused(_, TransportFailure.stalePlacement, _)):
@@ -161,7 +161,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         _ bytes: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
         incarnation: UInt64? = nil, trace: RequestTrace? = nil
     ) async throws(CoordinationFailure) {
-        let rule: AnswerRule = try attainableRule(plan, level)
+        let rule: ConsistencyRequirement = try attainableRule(plan, level)
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ UInt64(timeoutMilliseconds) &* 1_000_000
         let outcome = CounterOutcome(level, rule, view.local)
         let deltas: CounterDeltas
@@ -174,7 +174,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         if let incarnation, incarnation != table.incarnation { throw outcome.failure(.incompatibleSchema) }
         if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading and incrementing counter values")
-        let (mutation, position, ticket, change) = try await count(deltas, table, deadline, outcome)
+        let (mutation, position, ticket, change) = try await applyDeltas(deltas, table, deadline, outcome)
         trace?.addWrite(to: table)
         if !replica.wait(for: position, outcome, tag: 0, isCounter: true, timeoutMilliseconds: timeoutMilliseconds) {
             outcome.writeEnded(0, .durable)
@@ -192,14 +192,14 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// Reads the local counts, adds the deltas and applies the result, all under the partition lock.
-    private func count(
+    private func applyDeltas(
         _ deltas: CounterDeltas, _ table: TableStore, _ deadline: UInt64, _ outcome: CounterOutcome
     ) async throws(CoordinationFailure) -> (
         mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?
     ) {
         if !locks.enterIfFree(deltas.token) {
             let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
-            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
+            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.timeoutFailure }
         }
         defer { locks.leave(deltas.token) }
         // The mutation holds the total that is read now, so it cannot be ordered after a truncation that ends later.
@@ -208,21 +208,21 @@ package final class CounterCoordinator: @unchecked Sendable {
         let ticket = WriteTicket(.counter, truncation: stamp, madeAt: replica.dateOfStoredRows(in: table.id))
         do throws(StorageError) {
             var shards: CounterShards
-            if let found = try storedInMemory(deltas, table) {
+            if let found = try readLocalShardsFromMemory(deltas, table) {
                 shards = found
             } else {
-                shards = try await stored(deltas, table)
+                shards = try await readLocalShards(deltas, table)
             }
             guard host.time.monotonicNanoseconds < deadline else { throw .closed }
             var mutation: [UInt8]
             do throws(DecodingError) {
-                mutation = try deltas.counted(by: &shards, number: numbers.next())
+                mutation = try deltas.resolved(by: &shards, number: counterClock.next())
             } catch { throw .decoding(error) }
             let change: PendingChange? =
                 table.writeStages.contains(.feed) ? try await beginChange(mutation, deltas, table) : nil
             if let change { mutation = change.bytes }
             do throws(ReplicaError) {
-                return (mutation, try await replica.applyWithPatience(mutation, to: table, ticket), ticket, change)
+                return (mutation, try await replica.applyWhenAdmitted(mutation, to: table, ticket), ticket, change)
             } catch {
                 change?.end()
                 guard case .storage(let failure) = error else { throw .closed }
@@ -231,7 +231,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         } catch {
             switch error {
             case .overloaded: throw .overloaded
-            case .closed: throw outcome.late
+            case .closed: throw outcome.timeoutFailure
             default: throw outcome.failure(.unknown)
             }
         }
@@ -248,7 +248,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// Reads this node's own counter shards for the rows that the deltas update.
-    private func stored(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
+    private func readLocalShards(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let cursor: ReadCursor = table.cursor(
             ReadCommand(
@@ -263,11 +263,11 @@ package final class CounterCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Like `stored`, but returns nil if the read cannot be served from memory.
-    private func storedInMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
+    /// Like `readLocalShards`, but returns nil if the read cannot be served from memory.
+    private func readLocalShardsFromMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let key: [UInt8] = deltas.key
-        if deltas.countsInStaticRow {
+        if deltas.hasStaticDeltas {
             switch try table.readStaticRow(token: deltas.token, key: key.span.bytes, scratch: &scratch) {
             case .none: break
             case .row(let row): try CounterCoordinator.add(row, nil, to: &found)
@@ -275,7 +275,7 @@ package final class CounterCoordinator: @unchecked Sendable {
             }
         }
         for clustering in deltas.rows {
-            let answer: RowAnswer = try table.readRow(
+            let answer: SingleRowResult = try table.readRow(
                 token: deltas.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil,
                 scratch: &scratch)
             switch answer {
@@ -303,19 +303,19 @@ package final class CounterCoordinator: @unchecked Sendable {
 private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver, DurabilityWaiter, @unchecked Sendable
 {
     private let level: Consistency
-    private let rule: AnswerRule
+    private let rule: ConsistencyRequirement
     private let local: NodeID
     private var isReplicated = false
     private var isDurable = false
 
-    init(_ level: Consistency, _ rule: AnswerRule, _ local: NodeID) {
+    init(_ level: Consistency, _ rule: ConsistencyRequirement, _ local: NodeID) {
         self.level = level
         self.rule = rule
         self.local = local
     }
 
     /// The failure for a timeout before the write was applied, or before it was durable in the local commit log.
-    var late: CoordinationFailure {
+    var timeoutFailure: CoordinationFailure {
         .writeTimedOut(.counter, level, received: isReplicated ? max(0, rule.needed - 1) : 0, required: rule.needed)
     }
 
@@ -328,16 +328,16 @@ private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver
 
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         isReplicated = failure == nil
-        settle(failure.map { $0 as? CoordinationFailure ?? late })
+        settle(failure.map { $0 as? CoordinationFailure ?? timeoutFailure })
     }
 
-    func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         switch end {
         case .durable:
             isDurable = true
             settle(nil)
         case .failed: finish(failure(.unknown))
-        case .timedOut: finish(late)
+        case .timedOut: finish(timeoutFailure)
         }
     }
 

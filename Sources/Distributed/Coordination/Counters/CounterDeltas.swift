@@ -13,7 +13,7 @@ struct CounterDeltas {
     let key: [UInt8]
     /// The clustering keys of the rows with deltas, sorted and unique.
     let rows: [[UInt8]]
-    let countsInStaticRow: Bool
+    let hasStaticDeltas: Bool
     private let mutation: [UInt8]
 
     /// Validates the whole mutation, so that a malformed one is rejected before any counter changes.
@@ -23,16 +23,16 @@ struct CounterDeltas {
         self.table = reader.table
         self.token = reader.token
         self.key = [UInt8](copying: reader.key)
-        self.countsInStaticRow = reader.staticRow.isEmpty ? false : try CounterDeltas.counts(reader.staticRow)
+        self.hasStaticDeltas = reader.staticRow.isEmpty ? false : try CounterDeltas.hasDeltas(reader.staticRow)
         var rows: [[UInt8]] = []
         while let row = try reader.nextRow() {
-            if try CounterDeltas.counts(row.body) { rows.append([UInt8](copying: row.clustering)) }
+            if try CounterDeltas.hasDeltas(row.body) { rows.append([UInt8](copying: row.clustering)) }
         }
         self.rows = rows.count > 1 ? Set(rows).sorted { ByteOrder.precedes($0, $1) } : rows
         self.mutation = bytes
     }
 
-    private static func counts(_ body: RawSpan) throws(DecodingError) -> Bool {
+    private static func hasDeltas(_ body: RawSpan) throws(DecodingError) -> Bool {
         var counts = false
         var row = try RowReader(body)
         while let cell = try row.next() {
@@ -56,7 +56,7 @@ struct CounterDeltas {
     ///
     /// The counts of other nodes are omitted. Replicas merge contexts, so nothing is lost, the message stays small, and
     /// a deleted count of another node is not resurrected.
-    func counted(by shards: inout CounterShards, number: Int64) throws(DecodingError) -> [UInt8] {
+    func resolved(by shards: inout CounterShards, number: Int64) throws(DecodingError) -> [UInt8] {
         var reader = try MutationReader(mutation.span.bytes)
         var writer = ByteWriter(capacity: mutation.count + 64)
         var output = MutationWriter(table: table, token: token, key: reader.key, to: &writer)
@@ -94,8 +94,8 @@ struct CounterDeltas {
             }
             var value = ByteReader(body.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)))
             let delta: Int64 = try value.readInt64()
-            let place = CounterShards.Place(clustering: clustering, column: cell.column)
-            let context: [UInt8] = shards.count(place, by: delta, number: number)
+            let place = CounterShards.CellKey(clustering: clustering, column: cell.column)
+            let context: [UInt8] = shards.increment(place, by: delta, number: number)
             row.live(
                 column: cell.column, timestamp: cell.timestamp, value: context.span.bytes, isCounter: true, to: &writer)
         }
@@ -105,7 +105,7 @@ struct CounterDeltas {
 
 /// One node's counter shards in the rows of a partition.
 struct CounterShards {
-    struct Place: Hashable {
+    struct CellKey: Hashable {
         /// Nil for the static row.
         let clustering: [UInt8]?
         let column: UInt16
@@ -113,18 +113,18 @@ struct CounterShards {
 
     private let node: UUID
     /// Most updates have one counter, which then needs no dictionary.
-    private var first: (place: Place, shard: CounterContext.Shard)?
-    private var others: [Place: CounterContext.Shard] = [:]
+    private var first: (place: CellKey, shard: CounterContext.Shard)?
+    private var others: [CellKey: CounterContext.Shard] = [:]
 
     init(node: UUID) {
         self.node = node
     }
 
-    private func shard(at place: Place) -> CounterContext.Shard? {
+    private func shard(at place: CellKey) -> CounterContext.Shard? {
         first?.place == place ? first?.shard : others[place]
     }
 
-    private mutating func set(_ shard: CounterContext.Shard, at place: Place) {
+    private mutating func set(_ shard: CounterContext.Shard, at place: CellKey) {
         if first == nil || first?.place == place { first = (place, shard) } else { others[place] = shard }
     }
 
@@ -137,7 +137,7 @@ struct CounterShards {
             guard cell.flags.contains(.counter), !cell.isTombstone else { continue }
             let context = body.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount))
             guard let shard = try CounterContext.shard(of: node, in: context) else { continue }
-            set(shard, at: Place(clustering: clustering, column: cell.column))
+            set(shard, at: CellKey(clustering: clustering, column: cell.column))
         }
     }
 
@@ -146,7 +146,7 @@ struct CounterShards {
     /// `number` exceeds all earlier clocks, even those no longer known here: of a count that was deleted, or that this
     /// node lost in a power failure after its peers received it. The peers thus correctly treat the new count as the
     /// newer one.
-    mutating func count(_ place: Place, by delta: Int64, number: Int64) -> [UInt8] {
+    mutating func increment(_ place: CellKey, by delta: Int64, number: Int64) -> [UInt8] {
         var shard: CounterContext.Shard = self.shard(at: place) ?? CounterContext.Shard(clock: 0, count: 0)
         shard.clock = max(number, shard.clock &+ 1)
         shard.count &+= delta

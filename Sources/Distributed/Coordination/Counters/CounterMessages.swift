@@ -63,14 +63,14 @@ struct CounterRequest {
 ///     status   := 0 applied · 1 unavailable · 2 timed out · 3 failed · 4 overloaded
 ///
 /// `number` counts the replicas that are alive (1) or have responded (2, 3). The failed replicas follow only for 3.
-enum CounterAnswer {
+enum CounterResponse {
     static func write(_ failure: CoordinationFailure?, to writer: inout ByteWriter) {
         switch failure {
         case nil: writer.write(UInt8(0))
         case .unavailable(_, let required, let alive): write(1, required, alive, to: &writer)
         case .writeFailed(_, _, let received, let required, let failures):
             write(3, required, received, to: &writer)
-            let ordered = failures.sorted { $0.key < $1.key }.prefix(AnswerRule.maximumReplicaCount)
+            let ordered = failures.sorted { $0.key < $1.key }.prefix(ConsistencyRequirement.maximumReplicaCount)
             writer.write(UInt16(truncatingIfNeeded: ordered.count))
             for (node, reason) in ordered {
                 writer.write(node.uuid.high)
@@ -105,7 +105,7 @@ enum CounterAnswer {
         }
         var failures: [NodeID: ReplicaFailure] = [:]
         let count = Int(try reader.readUInt16())
-        guard count <= AnswerRule.maximumReplicaCount else {
+        guard count <= ConsistencyRequirement.maximumReplicaCount else {
             throw .invalid(offset: reader.offset, what: "more replicas than there can be")
         }
         for _ in 0..<count {

@@ -41,7 +41,7 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
+    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         let request: CounterRequest
         let token: Token
         do throws(DecodingError) {
@@ -72,7 +72,7 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
                 return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
             }
             guard let link = messages.beginReply(reply) else { return }
-            CounterAnswer.write(failure, to: &link.output)
+            CounterResponse.write(failure, to: &link.output)
             link.end()
         }
     }

@@ -11,7 +11,7 @@ package struct Hint: Hashable, Sendable {
     package let graceSeconds: UInt32
     /// The encoded mutation.
     package let mutation: [UInt8]
-    /// The sender's schema epoch and truncation stamp at delivery; nil on disk and before `Formats.checkedWrites`.
+    /// The sender's schema epoch and truncation stamp at delivery; nil on disk and before `FormatVersion.checkedWrites`.
     package var sent: WriteTicket?
     /// A local truncation time that does not apply to this hint (`CutoffExemption`).
     var exemptCutoff: Int64?
@@ -121,9 +121,9 @@ package struct HintBatch: Hashable, Sendable {
 
 /// The replica's side of hinted handoff: receives batches of hints and passes them on to be applied.
 package enum HintReceiver {
-    package static let refusesWrongTarget: UInt16 = 1
-    package static let refusesMalformed: UInt16 = 2
-    package static let refusesForNow: UInt16 = 3
+    package static let wrongTargetCode: UInt16 = 1
+    package static let malformedCode: UInt16 = 2
+    package static let retryLaterCode: UInt16 = 3
 
     /// Registers the handler for hint messages.
     ///
@@ -131,7 +131,7 @@ package enum HintReceiver {
     ///   is resent later, so it must not throw for a hint that can never be applied, such as one for a dropped table.
     /// - Parameter succession: stores hints addressed to other nodes. If nil, such hints are rejected.
     package static func register(
-        on messenger: any Messenger, local: NodeID, succession: HintSuccession? = nil,
+        on messenger: any Messenger, local: NodeID, succession: HintTransfer? = nil,
         apply: @escaping @Sendable (NodeID, Hint) async throws -> Void
     ) {
         messenger.handle(.hint) { incoming in
@@ -139,10 +139,10 @@ package enum HintReceiver {
             do throws(DecodingError) {
                 batch = try HintBatch(incoming.body)
             } catch {
-                throw Refusal(code: refusesMalformed, reason: "\(error)")
+                throw Refusal(code: malformedCode, reason: "\(error)")
             }
             guard batch.target == local || succession != nil else {
-                throw Refusal(code: refusesWrongTarget, reason: "the hints are for \(batch.target)")
+                throw Refusal(code: wrongTargetCode, reason: "the hints are for \(batch.target)")
             }
             let sound: [Hint] = batch.hints.filter(isWellFormed)
             do {
@@ -153,10 +153,10 @@ package enum HintReceiver {
                         for hint in sound { try await apply(incoming.sender, hint) }
                     }
                 } else {
-                    try await succession?.take(sound, for: batch.target)
+                    try await succession?.accept(sound, for: batch.target)
                 }
             } catch {
-                throw Refusal(code: refusesForNow, reason: "\(error)")
+                throw Refusal(code: retryLaterCode, reason: "\(error)")
             }
             var writer = ByteWriter(capacity: 8)
             writer.write(UInt32(truncatingIfNeeded: sound.count))

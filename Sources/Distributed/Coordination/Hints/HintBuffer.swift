@@ -25,7 +25,7 @@ final class HintRun: @unchecked Sendable {
     let target: HintTarget
     var bodies = ByteWriter(capacity: 1_024)
     var hintCount = 0
-    var waiting: [UnsafeContinuation<HintRefusal?, Never>] = []
+    var waiting: [UnsafeContinuation<HintRejection?, Never>] = []
 
     init(target: HintTarget) {
         self.target = target
@@ -39,7 +39,7 @@ final class HintBuffer: @unchecked Sendable {
     private var runs: [NodeID: HintRun] = [:]
     private(set) var byteCount = 0
     /// Whether a flush has been requested since the last `take`.
-    var hasRung = false
+    var isFlushRequested = false
 
     func run(for id: NodeID) -> HintRun? { runs[id] }
 
@@ -64,7 +64,7 @@ final class HintBuffer: @unchecked Sendable {
         let taken: [HintRun] = runs.values.filter { $0.hintCount > 0 }.sorted { $0.target.id < $1.target.id }
         runs = [:]
         byteCount = 0
-        hasRung = false
+        isFlushRequested = false
         return taken
     }
 }
@@ -72,13 +72,13 @@ final class HintBuffer: @unchecked Sendable {
 /// An auto-reset event for one waiter: `wait` returns once it has been signaled since the previous wait.
 ///
 /// `Sendable` is unchecked because all uses are on loop 0.
-final class HintBell: @unchecked Sendable {
-    private var isRung = false
+final class HintFlushSignal: @unchecked Sendable {
+    private var isSignaled = false
     private var waiter: UnsafeContinuation<Void, Never>?
 
-    func ring() {
+    func signal() {
         guard let waiter else {
-            isRung = true
+            isSignaled = true
             return
         }
         self.waiter = nil
@@ -86,8 +86,8 @@ final class HintBell: @unchecked Sendable {
     }
 
     func wait() async {
-        if isRung {
-            isRung = false
+        if isSignaled {
+            isSignaled = false
             return
         }
         await withUnsafeContinuation { waiter = $0 }

@@ -17,19 +17,19 @@ package final class HintDelivery: @unchecked Sendable {
         package var failedBatches = 0
         package var timedOutBatches = 0
         package var expired = 0
-        package var ofDroppedTables = 0
+        package var droppedTableHints = 0
         /// Hints created before their table was truncated.
-        package var ofTruncatedTables = 0
+        package var truncatedTableHints = 0
         /// Hints that the replica rejected as invalid mutations.
         package var malformed = 0
-        package var damaged = 0
+        package var corrupt = 0
 
         package init() {}
     }
 
     private static let windowByteCount = 256 << 10
     /// The number of delivered bytes between two updates of the progress file.
-    private static let noteByteCount = 1 << 20
+    private static let progressIntervalByteCount = 1 << 20
 
     private let store: HintStore
     private let messenger: any Messenger
@@ -49,7 +49,7 @@ package final class HintDelivery: @unchecked Sendable {
     /// The node that takes over the hints for replicas that are down.
     private var successor: NodeID?
     /// Maps each node that has left the ring to this node, which now receives its hints.
-    private var heirs: [NodeID: NodeID] = [:]
+    private var redirects: [NodeID: NodeID] = [:]
     private let throttle: ByteThrottle
     private var otherNodeCount = 1
     private var counters = Counters()
@@ -86,8 +86,8 @@ package final class HintDelivery: @unchecked Sendable {
         await loop.value { [self] in
             isRunning = true
             liveness.listen { [weak self] id, isUp in self?.changed(id, isUp) }
-            store.flushed = { [weak self] in self?.begin() }
-            begin()
+            store.flushed = { [weak self] in self?.startSessions() }
+            startSessions()
         }
     }
 
@@ -113,27 +113,27 @@ package final class HintDelivery: @unchecked Sendable {
     package func resume() async {
         await loop.value { [self] in
             isPaused = false
-            begin()
+            startSessions()
         }
     }
 
-    package func pauses() async -> Bool {
+    package func isDeliveryPaused() async -> Bool {
         await loop.value { [self] in isPaused }
     }
 
     /// Sets the node that takes over the hints for replicas that are down, because this node is about to leave. The
-    /// successor stores them for those replicas (`HintSuccession`).
+    /// successor stores them for those replicas (`HintTransfer`).
     package func leave(to successor: NodeID?) async {
         await loop.value { [self] in
             self.successor = successor
-            begin()
+            startSessions()
         }
     }
 
     /// Delivers the hints for a node that has left the ring to this node, which applies them or keeps them for the present
     /// owners. They may be the only copy of a write at ANY.
     package func redirect(_ gone: NodeID, to local: NodeID) async {
-        await loop.value { [self] in heirs[gone] = local }
+        await loop.value { [self] in redirects[gone] = local }
         await store.flush()
     }
 
@@ -155,11 +155,11 @@ package final class HintDelivery: @unchecked Sendable {
 
     private func changed(_ id: NodeID, _ isUp: Bool) {
         store.note(id, isUp: isUp)
-        if isUp { begin() }
+        if isUp { startSessions() }
     }
 
     /// Starts a session for each replica that is up, has hint files and has no session yet.
-    private func begin() {
+    private func startSessions() {
         for folder in store.sortedFolders where !folder.files.isEmpty {
             let id: NodeID = folder.target.id
             guard sessions[id] == nil, mayDeliver(to: id) else { continue }
@@ -175,13 +175,13 @@ package final class HintDelivery: @unchecked Sendable {
     /// Returns the node to which a replica's hints should be sent now, or nil if there is none.
     private func receiver(of id: NodeID) -> NodeID? {
         guard isRunning else { return nil }
-        if let heir = heirs[id] { return heir }
+        if let heir = redirects[id] { return heir }
         if !isPaused, liveness.isAlive(id) { return id }
         guard let successor, successor != id, liveness.isAlive(successor) else { return nil }
         return successor
     }
 
-    private func deliverAll(_ folder: HintFolder) async {
+    private func deliverAll(_ folder: ReplicaHintFiles) async {
         var former: HintFileName?
         while mayDeliver(to: folder.target.id) {
             await store.gate.enter()
@@ -207,7 +207,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     /// Delivers one file, resuming where the last session stopped.
-    private func deliver(_ file: HintFile, of folder: HintFolder) async -> Outcome {
+    private func deliver(_ file: HintFile, of folder: ReplicaHintFiles) async -> Outcome {
         let path: String = folder.path(file.name.name)
         do throws(DiskError) {
             let opened = try await store.disk.open(path, .read)
@@ -232,10 +232,10 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     private func deliver(
-        _ file: HintFile, from opened: any DiskFile, of folder: HintFolder
+        _ file: HintFile, from opened: any DiskFile, of folder: ReplicaHintFiles
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
-        var flight = HintFlight(folder: folder, file: file.name, noteByteCount: HintDelivery.noteByteCount)
+        var flight = HintSendWindow(folder: folder, file: file.name, noteByteCount: HintDelivery.progressIntervalByteCount)
         var isGoingOn = true
         while isGoingOn, reader.offset < file.byteCount {
             let start: Int = reader.offset
@@ -244,7 +244,7 @@ package final class HintDelivery: @unchecked Sendable {
             do throws(DiskError) {
                 window = try await HintDelivery.read(wanted, at: start, of: opened)
             } catch {
-                _ = await flight.land(all: true)
+                _ = await flight.awaitResponses(all: true)
                 throw error
             }
             // A short read means that the file has been truncated.
@@ -258,11 +258,11 @@ package final class HintDelivery: @unchecked Sendable {
                 break
             }
         }
-        let areAllAnswered: Bool = await flight.land(all: true)
-        if reader.damagedCount > 0, isGoingOn, areAllAnswered {
-            counters.damaged += reader.damagedCount
-            store.counters.damaged += reader.damagedCount
-            store.report(.damaged(path: folder.path(file.name.name), recordCount: reader.damagedCount))
+        let areAllAnswered: Bool = await flight.awaitResponses(all: true)
+        if reader.corruptCount > 0, isGoingOn, areAllAnswered {
+            counters.corrupt += reader.corruptCount
+            store.counters.damaged += reader.corruptCount
+            store.report(.corrupt(path: folder.path(file.name.name), recordCount: reader.corruptCount))
         }
         return isGoingOn && areAllAnswered ? .delivered : .interrupted
     }
@@ -273,13 +273,13 @@ package final class HintDelivery: @unchecked Sendable {
             return try await file.read(count, at: offset)
         } catch {
             guard error.isUnreadable else { throw error }
-            return try await file.readWhatIsReadable(count, at: offset)
+            return try await file.readZeroingUnreadable(count, at: offset)
         }
     }
 
     /// Sends the entries in batches. Returns false if the session must stop.
     private func send(
-        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: HintFolder, _ flight: inout HintFlight
+        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: ReplicaHintFiles, _ flight: inout HintSendWindow
     ) async -> Bool {
         let id: NodeID = folder.target.id
         var place = 0
@@ -290,9 +290,9 @@ package final class HintDelivery: @unchecked Sendable {
             place = next
             guard await pace(byteCount) else { return false }
             while flight.count >= max(1, store.options.batchesInFlight) {
-                guard await flight.land(all: false) else { return false }
+                guard await flight.awaitResponses(all: false) else { return false }
             }
-            flight.launch(end: end, send(hints, to: id))
+            flight.add(end: end, send(hints, to: id))
         }
         return true
     }
@@ -313,13 +313,13 @@ package final class HintDelivery: @unchecked Sendable {
                 missed?.note(hint.mutation.span.bytes)
             } else if let table = hint.table, tableExists(table) {
                 if isFromBeforeTruncation(hint) {
-                    counters.ofTruncatedTables += 1
+                    counters.truncatedTableHints += 1
                     continue
                 }
                 hints.append(hint)
                 byteCount += hint.mutation.count + HintRecord.bodyHeadByteCount
             } else {
-                counters.ofDroppedTables += 1
+                counters.droppedTableHints += 1
             }
         }
         return (hints, byteCount, place)
@@ -330,26 +330,26 @@ package final class HintDelivery: @unchecked Sendable {
         return hint.createdMicroseconds <= time && hint.exemptCutoff != time
     }
 
-    private func send(_ chosen: [Hint], to id: NodeID) -> HintBatchOnItsWay {
-        let way = HintBatchOnItsWay()
+    private func send(_ chosen: [Hint], to id: NodeID) -> InFlightHintBatch {
+        let way = InFlightHintBatch()
         // The throttle may have delayed the hints for long enough that their table was truncated meanwhile.
         let hints: [Hint] = chosen.filter { !isFromBeforeTruncation($0) }.map { stored in
             var hint: Hint = stored
             hint.sent = stored.table.flatMap(ticket)
             return hint
         }
-        counters.ofTruncatedTables += chosen.count - hints.count
+        counters.truncatedTableHints += chosen.count - hints.count
         guard !hints.isEmpty else {
-            way.isAnswered = true
+            way.isAcknowledged = true
             return way
         }
-        let bytes: [UInt8] = HintBatch(target: heirs[id] ?? id, hints: hints).bytes
+        let bytes: [UInt8] = HintBatch(target: redirects[id] ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
         way.work = background.run("hint batch", on: loop) { [self] in
             do throws(MessageFailure) {
                 let answer: [UInt8] = try await messenger.request(.hint, bytes, to: receiver, timeout: timeout)
-                way.isAnswered = true
+                way.isAcknowledged = true
                 let malformedCount: Int = min(hints.count, HintDelivery.malformedCount(answer))
                 counters.malformed += malformedCount
                 counters.delivered += hints.count - malformedCount
@@ -384,51 +384,51 @@ package final class HintDelivery: @unchecked Sendable {
 /// A batch of hints in flight.
 ///
 /// `Sendable` is unchecked because all uses are on loop 0.
-private final class HintBatchOnItsWay: @unchecked Sendable {
-    var isAnswered = false
+private final class InFlightHintBatch: @unchecked Sendable {
+    var isAcknowledged = false
     var work: (any BackgroundWork)?
 }
 
 /// The in-flight batches of one hint file, in the order in which they were sent.
-private struct HintFlight {
-    private let folder: HintFolder
+private struct HintSendWindow {
+    private let folder: ReplicaHintFiles
     private let file: HintFileName
-    private let noteByteCount: Int
-    private var batches: [(end: Int, way: HintBatchOnItsWay)] = []
-    private var answeredEnd = 0
-    private var notedEnd = 0
+    private let progressIntervalByteCount: Int
+    private var batches: [(end: Int, way: InFlightHintBatch)] = []
+    private var acknowledgedOffset = 0
+    private var savedOffset = 0
     private var hasFailed = false
 
-    init(folder: HintFolder, file: HintFileName, noteByteCount: Int) {
+    init(folder: ReplicaHintFiles, file: HintFileName, noteByteCount: Int) {
         self.folder = folder
         self.file = file
-        self.noteByteCount = noteByteCount
+        self.progressIntervalByteCount = noteByteCount
     }
 
     var count: Int { batches.count }
 
-    mutating func launch(end: Int, _ way: HintBatchOnItsWay) {
+    mutating func add(end: Int, _ way: InFlightHintBatch) {
         batches.append((end, way))
     }
 
     /// Waits for the oldest batch, or for all. Returns false if any batch so far was not acknowledged. Progress stops
     /// before the first such batch.
-    mutating func land(all: Bool) async -> Bool {
+    mutating func awaitResponses(all: Bool) async -> Bool {
         while !batches.isEmpty {
             let oldest = batches.removeFirst()
             await oldest.way.work?.wait()
-            if !oldest.way.isAnswered { hasFailed = true }
+            if !oldest.way.isAcknowledged { hasFailed = true }
             if !hasFailed {
-                answeredEnd = oldest.end
-                let isNoted: Bool = answeredEnd - notedEnd >= noteByteCount
-                if isNoted { notedEnd = answeredEnd }
-                await folder.setDelivered(file, offset: answeredEnd, isNoted: isNoted)
+                acknowledgedOffset = oldest.end
+                let isNoted: Bool = acknowledgedOffset - savedOffset >= progressIntervalByteCount
+                if isNoted { savedOffset = acknowledgedOffset }
+                await folder.setDelivered(file, offset: acknowledgedOffset, isNoted: isNoted)
             }
             if !all { return !hasFailed }
         }
-        if all, answeredEnd > notedEnd {
-            notedEnd = answeredEnd
-            await folder.noteDelivered(file)
+        if all, acknowledgedOffset > savedOffset {
+            savedOffset = acknowledgedOffset
+            await folder.saveProgress(file)
         }
         return !hasFailed
     }

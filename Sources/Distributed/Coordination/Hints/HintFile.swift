@@ -8,18 +8,18 @@ struct HintFileName: Hashable, Comparable, Sendable {
     /// Increases in order of file creation, across all targets.
     let number: UInt64
 
-    static let ending = ".hints"
-    static let progressEnding = ".progress"
+    static let fileSuffix = ".hints"
+    static let progressSuffix = ".progress"
     /// The suffix given to a file that cannot be read at all.
-    static let unreadableEnding = ".unreadable"
+    static let unreadableSuffix = ".unreadable"
 
     private var stem: String {
         let digits = String(number)
         return "\(target.uuid)-" + String(repeating: "0", count: max(0, 20 - digits.utf8.count)) + digits
     }
 
-    var name: String { stem + HintFileName.ending }
-    var progressName: String { stem + HintFileName.progressEnding }
+    var name: String { stem + HintFileName.fileSuffix }
+    var progressName: String { stem + HintFileName.progressSuffix }
 
     init(target: NodeID, number: UInt64) {
         self.target = target
@@ -28,8 +28,8 @@ struct HintFileName: Hashable, Comparable, Sendable {
 
     /// Returns nil if `name` is not the name of a hint file.
     init?(_ name: String) {
-        guard name.hasSuffix(HintFileName.ending) else { return nil }
-        let stem: Substring = name.dropLast(HintFileName.ending.utf8.count)
+        guard name.hasSuffix(HintFileName.fileSuffix) else { return nil }
+        let stem: Substring = name.dropLast(HintFileName.fileSuffix.utf8.count)
         guard stem.utf8.count == 57, let uuid = UUID(text: String(stem.prefix(36))) else { return nil }
         guard let number = UInt64(stem.suffix(20)), stem.dropFirst(36).first == "-" else { return nil }
         self.init(target: NodeID(uuid), number: number)
@@ -44,13 +44,13 @@ struct HintFileName: Hashable, Comparable, Sendable {
 /// The in-memory metadata of one hint file.
 struct HintFile: Sendable {
     let name: HintFileName
-    let head: HintFileHead
+    let head: HintFileHeader
     /// The length of the complete records. A failed write may have left more bytes.
     var byteCount: Int
     /// Nil for a file left by an unclean shutdown.
     var hintCount: Int?
     /// All hints before this offset were delivered or are obsolete.
-    var deliveredOffset: Int = HintFileHead.byteCount
+    var deliveredOffset: Int = HintFileHeader.byteCount
     /// The creation time of the newest hint, as far as it is known.
     var newestMicroseconds: Int64
 }
@@ -106,7 +106,7 @@ struct HintProgress: Hashable, Sendable {
     /// Applies the progress to `file`, unless it belongs to another file or its offset is out of range.
     func apply(to file: inout HintFile) {
         guard salt == file.head.salt, offset <= UInt64(file.byteCount) else { return }
-        file.deliveredOffset = max(HintFileHead.byteCount, Int(offset))
+        file.deliveredOffset = max(HintFileHeader.byteCount, Int(offset))
         file.hintCount = hintCount >= 0 ? Int(hintCount) : nil
         file.newestMicroseconds = max(file.newestMicroseconds, newestMicroseconds)
     }

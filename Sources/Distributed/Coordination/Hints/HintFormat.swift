@@ -11,7 +11,7 @@ internal import Primitives
 ///
 /// Record checksums are seeded with the file's salt and the record's offset. Bytes inside a mutation that look like a
 /// record, by accident or by design, are therefore never mistaken for one.
-struct HintFileHead: Hashable, Sendable {
+struct HintFileHeader: Hashable, Sendable {
     /// `MLHT`.
     static let magic: UInt32 = 0x4D4C_4854
     static let version: UInt16 = 1
@@ -27,8 +27,8 @@ struct HintFileHead: Hashable, Sendable {
     func write(to writer: inout ByteWriter) {
         for _ in 0..<2 {
             let start: Int = writer.count
-            writer.write(HintFileHead.magic)
-            writer.write(HintFileHead.version)
+            writer.write(HintFileHeader.magic)
+            writer.write(HintFileHeader.version)
             writer.write(UInt16(0))
             writer.write(target.uuid.high)
             writer.write(target.uuid.low)
@@ -51,16 +51,16 @@ struct HintFileHead: Hashable, Sendable {
         do throws(DecodingError) {
             try self.init(bytes, copyAt: 0)
         } catch {
-            try self.init(bytes, copyAt: HintFileHead.copyByteCount)
+            try self.init(bytes, copyAt: HintFileHeader.copyByteCount)
         }
     }
 
     private init(_ bytes: [UInt8], copyAt offset: Int) throws(DecodingError) {
-        guard bytes.count >= offset + HintFileHead.copyByteCount else {
-            throw .truncated(offset: bytes.count, missing: offset + HintFileHead.copyByteCount - bytes.count)
+        guard bytes.count >= offset + HintFileHeader.copyByteCount else {
+            throw .truncated(offset: bytes.count, missing: offset + HintFileHeader.copyByteCount - bytes.count)
         }
         let span = bytes.span
-        let copy = span.bytes.extracting(offset..<(offset + HintFileHead.copyByteCount))
+        let copy = span.bytes.extracting(offset..<(offset + HintFileHeader.copyByteCount))
         var reader = ByteReader(copy)
         let magic: UInt32 = try reader.readUInt32()
         let version: UInt16 = try reader.readUInt16()
@@ -72,11 +72,11 @@ struct HintFileHead: Hashable, Sendable {
         try reader.skip(20)
         let computed: UInt32 = Checksum.crc32c(copy.extracting(first: reader.offset))
         let stored: UInt32 = try reader.readUInt32()
-        guard magic == HintFileHead.magic else { throw .invalid(offset: offset, what: "it is of another kind") }
+        guard magic == HintFileHeader.magic else { throw .invalid(offset: offset, what: "it is of another kind") }
         guard stored == computed else {
             throw .checksumMismatch(offset: offset, stored: stored, computed: computed)
         }
-        guard version == HintFileHead.version else { throw .invalid(offset: offset, what: "its version is unknown") }
+        guard version == HintFileHeader.version else { throw .invalid(offset: offset, what: "its version is unknown") }
     }
 }
 
@@ -126,13 +126,13 @@ struct HintFileReader: Sendable {
     private(set) var offset: Int
     /// The minimum size of the next window, unless the file ends first.
     private(set) var neededByteCount: Int = HintRecord.headByteCount
-    private(set) var damagedCount = 0
+    private(set) var corruptCount = 0
     /// Whether the bytes before `offset` could not be read.
     private var isInGap = false
 
     init(salt: UInt64, offset: Int) {
         self.salt = salt
-        self.offset = max(offset, HintFileHead.byteCount)
+        self.offset = max(offset, HintFileHeader.byteCount)
     }
 
     /// Decodes the records of a window that starts at `offset`, and advances `offset`.
@@ -154,16 +154,16 @@ struct HintFileReader: Sendable {
                 offset = start + place
                 return entries
             }
-            if isInGap { damagedCount += 1 }
+            if isInGap { corruptCount += 1 }
             isInGap = false
             if let hint = hint(window, place, length, start + place) {
                 entries.append(Entry(hint: hint, end: start + end))
             } else {
-                damagedCount += 1
+                corruptCount += 1
             }
             place = end
         }
-        if isEnd, isInGap { damagedCount += 1 }
+        if isEnd, isInGap { corruptCount += 1 }
         offset = isEnd ? start + window.count : start + place
         return entries
     }

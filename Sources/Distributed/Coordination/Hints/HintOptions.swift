@@ -42,7 +42,7 @@ package struct HintOptions: Sendable {
 }
 
 /// Why a hint was not stored.
-package enum HintRefusal: Error, Hashable, Sendable {
+package enum HintRejection: Error, Hashable, Sendable {
     /// Hinted handoff is disabled, globally or for the replica's datacenter.
     case disabled
     /// The replica has been down for longer than the hint window, and needs a repair.
@@ -61,7 +61,7 @@ package enum HintProblem: Hashable, Sendable, CustomStringConvertible {
     /// Hints could not be written and are lost.
     case lost(path: String, hintCount: Int, reason: String)
     /// Some records of a file are corrupt. The others are delivered.
-    case damaged(path: String, recordCount: Int)
+    case corrupt(path: String, recordCount: Int)
     /// A file is entirely unreadable and has been renamed.
     case unreadable(path: String, reason: String)
     /// A file has been removed or truncated.
@@ -74,7 +74,7 @@ package enum HintProblem: Hashable, Sendable, CustomStringConvertible {
         return switch self {
         case .lost(let path, let hintCount, let reason):
             "\(hintCount) hints could not be written to \(path) and are lost: \(reason). \(repair)"
-        case .damaged(let path, let recordCount):
+        case .corrupt(let path, let recordCount):
             "\(recordCount) hints in \(path) are corrupt; the others were delivered. \(repair)"
         case .unreadable(let path, let reason):
             "\(path) is unreadable and was renamed: \(reason). \(repair)"

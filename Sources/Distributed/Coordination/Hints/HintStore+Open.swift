@@ -11,7 +11,7 @@ extension HintStore {
     func findFiles() async throws(DiskError) {
         try await disk.createDurableDirectory(options.directory)
         let names: [String] = try await disk.list(options.directory)
-        mayHaveLost = names.contains(HintStore.unwrittenName)
+        mayHaveLostHints = names.contains(HintStore.unwrittenName)
         for text in names {
             guard let name = HintFileName(text) else { continue }
             nextNumber = max(nextNumber, name.number &+ 1)
@@ -23,9 +23,9 @@ extension HintStore {
                 _ = folder.target.outageStart.min(file.head.createdMicroseconds, ordering: .relaxed)
             }
         }
-        for text in names where text.hasSuffix(HintFileName.progressEnding) {
-            let stem: Substring = text.dropLast(HintFileName.progressEnding.utf8.count)
-            if !names.contains("\(stem)\(HintFileName.ending)") { await removeFile("\(options.directory)/\(text)") }
+        for text in names where text.hasSuffix(HintFileName.progressSuffix) {
+            let stem: Substring = text.dropLast(HintFileName.progressSuffix.utf8.count)
+            if !names.contains("\(stem)\(HintFileName.fileSuffix)") { await removeFile("\(options.directory)/\(text)") }
         }
         await compareWithInventory()
     }
@@ -41,11 +41,11 @@ extension HintStore {
             // Treat an unreadable inventory like an unclean shutdown.
             inventory = HintInventory(isClosed: false)
         }
-        if !inventory.isClosed { mayHaveLost = true }
+        if !inventory.isClosed { mayHaveLostHints = true }
         for (name, expected) in inventory.byteCounts.sorted(by: { $0.key < $1.key }) {
             let found: Int = folders[name.target]?.files.first { $0.name == name }?.byteCount ?? 0
             guard found < expected else { continue }
-            mayHaveLost = true
+            mayHaveLostHints = true
             report(.missing(path: "\(options.directory)/\(name.name)", byteCount: found, expected: expected))
         }
     }
@@ -97,14 +97,14 @@ extension HintStore {
             let byteCount: Int = file.byteCount
             let bytes: [UInt8]
             do throws(DiskError) {
-                bytes = try await file.read(HintFileHead.byteCount, at: 0)
+                bytes = try await file.read(HintFileHeader.byteCount, at: 0)
             } catch {
                 await file.close()
                 throw error
             }
             await file.close()
             // The node crashed before the first hint was completely written.
-            guard byteCount > HintFileHead.byteCount else { return await removeFile(path) }
+            guard byteCount > HintFileHeader.byteCount else { return await removeFile(path) }
             try await adopt(name, bytes, byteCount)
         } catch {
             if case .notFound = error { return }
@@ -116,14 +116,14 @@ extension HintStore {
 
     private func adopt(_ name: HintFileName, _ bytes: [UInt8], _ byteCount: Int) async throws(DiskError) {
         let path = "\(options.directory)/\(name.name)"
-        let head: HintFileHead
+        let head: HintFileHeader
         do throws(DecodingError) {
-            head = try HintFileHead(bytes)
+            head = try HintFileHeader(bytes)
             guard head.target == name.target else {
                 throw DecodingError.invalid(offset: 0, what: "its name is that of another replica")
             }
         } catch {
-            try await disk.rename(path, to: path + HintFileName.unreadableEnding)
+            try await disk.rename(path, to: path + HintFileName.unreadableSuffix)
             await removeFile("\(options.directory)/\(name.progressName)")
             report(.unreadable(path: path, reason: "\(error)"))
             return

@@ -64,21 +64,21 @@ package final class HintStore: @unchecked Sendable {
     private let targets = Mutex<[NodeID: HintTarget]>([:])
 
     // Confined to loop 0.
-    var folders: [NodeID: HintFolder] = [:]
+    var folders: [NodeID: ReplicaHintFiles] = [:]
     /// Files from before the last restart that could not be opened.
     var unopened: [HintFileName] = []
     private var retryAtNanoseconds: UInt64 = 0
     var nextNumber: UInt64 = 1
     var counters = Counters()
     let gate = SerialGate()
-    private let bell = HintBell()
+    private let flushSignal = HintFlushSignal()
     private var work: (any BackgroundWork)?
     private var isSyncWanted = false
     private var datacenters: [NodeID: String] = [:]
-    private var isEnabledAtAll: Bool
+    private var isGloballyEnabled: Bool
     private var closedDatacenters: [String]
     /// Whether hints may have been lost from memory or disk before this start.
-    package internal(set) var mayHaveLost = false
+    package internal(set) var mayHaveLostHints = false
     private var isMarked = false
     /// Called on loop 0 after a flush.
     var flushed: @Sendable () -> Void = {}
@@ -96,7 +96,7 @@ package final class HintStore: @unchecked Sendable {
         self.buffers = host.loops.map { _ in HintBuffer() }
         self.bufferLimit = max(4 << 10, options.bufferByteCount / host.loops.count)
         self.windowMicroseconds = Atomic(HintStore.microseconds(options.window))
-        self.isEnabledAtAll = options.isEnabled
+        self.isGloballyEnabled = options.isEnabled
         self.closedDatacenters = options.disabledDatacenters.sorted()
     }
 
@@ -113,7 +113,7 @@ package final class HintStore: @unchecked Sendable {
     /// Flushes the buffers and stops accepting hints.
     package func close() async {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
-        await onLoop { [self] in bell.ring() }
+        await onLoop { [self] in flushSignal.signal() }
         await work?.wait()
         // If hints were lost, keep the marker file, so that the next start knows about the missed writes.
         guard isMarked, counters.lost == 0 else { return }
@@ -135,29 +135,29 @@ package final class HintStore: @unchecked Sendable {
     ///     each batch, which bounds the memory.
     package func append(
         for target: NodeID, created: Int64, grace: UInt32, mutation: RawSpan, on loop: Int, isInherited: Bool = false
-    ) throws(HintRefusal) {
-        _ = try take(target, created, grace, mutation, loop, isInherited)
-        if buffers[loop].byteCount * 2 > bufferLimit { ring(loop, isSyncWanted: false) }
+    ) throws(HintRejection) {
+        _ = try enqueue(target, created, grace, mutation, loop, isInherited)
+        if buffers[loop].byteCount * 2 > bufferLimit { requestFlush(loop, isSyncWanted: false) }
     }
 
     /// Stores a hint and returns once it has the configured durability. Such a hint satisfies consistency level ANY.
     package func appendDurably(
         for target: NodeID, created: Int64, grace: UInt32, mutation: [UInt8], on loop: Int, isInherited: Bool = false
-    ) async throws(HintRefusal) {
-        let run: HintRun = try take(target, created, grace, mutation.span.bytes, loop, isInherited)
-        let failure: HintRefusal? = await withUnsafeContinuation { continuation in
+    ) async throws(HintRejection) {
+        let run: HintRun = try enqueue(target, created, grace, mutation.span.bytes, loop, isInherited)
+        let failure: HintRejection? = await withUnsafeContinuation { continuation in
             run.waiting.append(continuation)
-            ring(loop, isSyncWanted: true)
+            requestFlush(loop, isSyncWanted: true)
         }
         if let failure { throw failure }
     }
 
-    private func take(
+    private func enqueue(
         _ id: NodeID, _ created: Int64, _ grace: UInt32, _ mutation: RawSpan, _ loop: Int, _ isInherited: Bool
-    ) throws(HintRefusal) -> HintRun {
+    ) throws(HintRejection) -> HintRun {
         let buffer: HintBuffer = buffers[loop]
         let run: HintRun = buffer.run(for: id) ?? buffer.begin(target(id))
-        do throws(HintRefusal) {
+        do throws(HintRejection) {
             try admit(run.target, created, mutation.byteCount, buffer, isInherited)
         } catch {
             refusedCount.add(1, ordering: .relaxed)
@@ -172,7 +172,7 @@ package final class HintStore: @unchecked Sendable {
 
     private func admit(
         _ target: HintTarget, _ created: Int64, _ byteCount: Int, _ buffer: HintBuffer, _ isInherited: Bool
-    ) throws(HintRefusal) {
+    ) throws(HintRejection) {
         if isClosed.load(ordering: .relaxed) || isRefusing.load(ordering: .relaxed) { throw .closed }
         if !isInherited, !target.isEnabled.load(ordering: .relaxed) { throw .disabled }
         let outageStart: Int64 = target.outageStart.load(ordering: .relaxed)
@@ -197,14 +197,14 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    private func ring(_ loop: Int, isSyncWanted: Bool) {
+    private func requestFlush(_ loop: Int, isSyncWanted: Bool) {
         let buffer: HintBuffer = buffers[loop]
         let isSyncWanted: Bool = isSyncWanted && options.durability == .synced
-        guard !buffer.hasRung || isSyncWanted else { return }
-        buffer.hasRung = true
+        guard !buffer.isFlushRequested || isSyncWanted else { return }
+        buffer.isFlushRequested = true
         loops[0].execute { [self] in
             if isSyncWanted { self.isSyncWanted = true }
-            bell.ring()
+            flushSignal.signal()
         }
     }
 
@@ -216,9 +216,9 @@ package final class HintStore: @unchecked Sendable {
             if !isLast {
                 let timer = loops[0].schedule(after: options.flushPeriod) { [self] in
                     isSyncWanted = true
-                    bell.ring()
+                    flushSignal.signal()
                 }
-                await bell.wait()
+                await flushSignal.wait()
                 timer.cancel()
             }
             await flush(isLast: isLast)
@@ -241,8 +241,8 @@ package final class HintStore: @unchecked Sendable {
         let isSynced: Bool = isDue || options.durability == .synced && runs.contains { !$0.waiting.isEmpty }
         counters.flushes += 1
         for group in HintStore.grouped(runs) {
-            let folder: HintFolder = folder(of: group[0].target)
-            let failure: HintRefusal? = await folder.write(group, isSynced: isSynced && options.durability == .synced)
+            let folder: ReplicaHintFiles = folder(of: group[0].target)
+            let failure: HintRejection? = await folder.write(group, isSynced: isSynced && options.durability == .synced)
             for run in group {
                 for waiter in run.waiting { waiter.resume(returning: failure) }
             }
@@ -289,7 +289,7 @@ package final class HintStore: @unchecked Sendable {
                 _ = target(member.id)
             }
             for member in members where !isAlive(member.id) { noteDown(member.id) }
-            applySwitches()
+            updateEnabledTargets()
             // A single node never stores hints.
             guard members.count > 1, !isMarked else { return false }
             isMarked = true
@@ -319,8 +319,8 @@ package final class HintStore: @unchecked Sendable {
     /// Implements `nodetool enablehandoff` and `disablehandoff`.
     package func setEnabled(_ isEnabled: Bool) async {
         await onLoop { [self] in
-            isEnabledAtAll = isEnabled
-            applySwitches()
+            isGloballyEnabled = isEnabled
+            updateEnabledTargets()
         }
     }
 
@@ -329,13 +329,13 @@ package final class HintStore: @unchecked Sendable {
         await onLoop { [self] in
             closedDatacenters.removeAll { $0 == datacenter }
             if !isEnabled { closedDatacenters = (closedDatacenters + [datacenter]).sorted() }
-            applySwitches()
+            updateEnabledTargets()
         }
     }
 
     /// Implements `nodetool statushandoff`.
-    package func switches() async -> (isEnabled: Bool, disabledDatacenters: [String]) {
-        await onLoop { [self] in (isEnabledAtAll, closedDatacenters) }
+    package func handoffStatus() async -> (isEnabled: Bool, disabledDatacenters: [String]) {
+        await onLoop { [self] in (isGloballyEnabled, closedDatacenters) }
     }
 
     /// Implements `nodetool setmaxhintwindow`.
@@ -346,13 +346,13 @@ package final class HintStore: @unchecked Sendable {
     /// Implements `nodetool getmaxhintwindow`.
     package var window: Duration { .microseconds(windowMicroseconds.load(ordering: .relaxed)) }
 
-    private func applySwitches() {
+    private func updateEnabledTargets() {
         let all: [HintTarget] = targets.withLock { Array($0.values) }
         for target in all { target.isEnabled.store(isEnabled(target.id), ordering: .relaxed) }
     }
 
     private func isEnabled(_ id: NodeID) -> Bool {
-        guard isEnabledAtAll else { return false }
+        guard isGloballyEnabled else { return false }
         return datacenters[id].map { !closedDatacenters.contains($0) } ?? true
     }
 
@@ -399,7 +399,7 @@ package final class HintStore: @unchecked Sendable {
             await flush()
         }
         if forwardedCount.load(ordering: .relaxed) != forwarded, failureCount.load(ordering: .relaxed) != failures {
-            throw HintRefusal.disk("hints for other nodes cannot be stored here; check the hints disk")
+            throw HintRejection.disk("hints for other nodes cannot be stored here; check the hints disk")
         }
     }
 
@@ -421,8 +421,8 @@ package final class HintStore: @unchecked Sendable {
 
     private func drop(_ target: NodeID?) async {
         for run in await takeAll() {
-            let folder: HintFolder = folder(of: run.target)
-            var failure: HintRefusal?
+            let folder: ReplicaHintFiles = folder(of: run.target)
+            var failure: HintRejection?
             if let target, run.target.id != target {
                 failure = await folder.write([run], isSynced: options.durability == .synced)
             }
@@ -437,16 +437,16 @@ package final class HintStore: @unchecked Sendable {
 
     // MARK: Internals
 
-    var sortedFolders: [HintFolder] { folders.values.sorted { $0.target.id < $1.target.id } }
+    var sortedFolders: [ReplicaHintFiles] { folders.values.sorted { $0.target.id < $1.target.id } }
 
-    func folder(of target: HintTarget) -> HintFolder {
+    func folder(of target: HintTarget) -> ReplicaHintFiles {
         if let folder = folders[target.id] { return folder }
-        let folder = HintFolder(target: target, store: self)
+        let folder = ReplicaHintFiles(target: target, store: self)
         folders[target.id] = folder
         return folder
     }
 
-    func folder(of id: NodeID) -> HintFolder { folder(of: target(id)) }
+    func folder(of id: NodeID) -> ReplicaHintFiles { folder(of: target(id)) }
 
     private func onLoop<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         await loops[0].value(body)

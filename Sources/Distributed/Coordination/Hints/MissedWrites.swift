@@ -9,9 +9,9 @@ import Synchronization
 ///
 /// The ring is divided into `cellCount` equal cells, which bounds the state no matter how many writes are missed.
 package final class MissedWrites: Sendable {
-    private let marks: TokenSecondsRecord
+    private let marks: TokenTimeRecord
     /// When hints of unknown tables were last dropped.
-    private let everythingAtSeconds = Mutex<Int64>(TokenSeconds.never)
+    private let everythingAtSeconds = Mutex<Int64>(TokenTimeMap.never)
     private let time: any TimeSource
 
     private static let cellBits: UInt64 = 10
@@ -21,7 +21,7 @@ package final class MissedWrites: Sendable {
 
     private static let magic: UInt32 = 0x4D4C_524D
 
-    private init(_ marks: TokenSecondsRecord, _ time: any TimeSource) {
+    private init(_ marks: TokenTimeRecord, _ time: any TimeSource) {
         self.marks = marks
         self.time = time
     }
@@ -29,7 +29,7 @@ package final class MissedWrites: Sendable {
     /// Loads the stored marks. If they are lost, the regular repair cycle still verifies every range. On loop 0.
     package static func open(directory: String, host: Host) async -> MissedWrites {
         MissedWrites(
-            await TokenSecondsRecord.open(name: "missed", magic: magic, directory: directory, disk: host.disk),
+            await TokenTimeRecord.open(name: "missed", magic: magic, directory: directory, disk: host.disk),
             host.time)
     }
 
@@ -63,22 +63,22 @@ package final class MissedWrites: Sendable {
     /// Marks all ranges of `tables` if hints of unknown tables were dropped.
     package func spread(over tables: [UUID]) {
         let seconds: Int64 = everythingAtSeconds.withLock { $0 }
-        guard seconds > TokenSeconds.never else { return }
+        guard seconds > TokenTimeMap.never else { return }
         for table in tables {
             marks.change(table) { $0.raise(.minimum ... .maximum, to: seconds) }
         }
-        everythingAtSeconds.withLock { if $0 == seconds { $0 = TokenSeconds.never } }
+        everythingAtSeconds.withLock { if $0 == seconds { $0 = TokenTimeMap.never } }
     }
 
     // MARK: Repairing
 
-    package var isEmpty: Bool { marks.isEmpty && everythingAtSeconds.withLock { $0 == TokenSeconds.never } }
+    package var isEmpty: Bool { marks.isEmpty && everythingAtSeconds.withLock { $0 == TokenTimeMap.never } }
 
     /// Returns the token ranges of a table with missed writes, sorted, with adjacent ranges merged.
     package func tokens(of table: UUID) -> [ClosedRange<Token>] {
         guard let known = marks[table] else { return [] }
         var found: [ClosedRange<Token>] = []
-        for (index, run) in known.runs.enumerated() where run.seconds > TokenSeconds.never {
+        for (index, run) in known.runs.enumerated() where run.seconds > TokenTimeMap.never {
             let next: Token? = index + 1 < known.runs.count ? known.runs[index + 1].first : nil
             let last: Token = next.map { Token(ordinal: $0.ordinal - 1) } ?? .maximum
             if let before = found.last, before.upperBound.ordinal &+ 1 == run.first.ordinal {
@@ -92,14 +92,14 @@ package final class MissedWrites: Sendable {
 
     /// Whether any part of a range is marked.
     package func contains(_ table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
-        marks[table].map { $0.largest(in: tokens) > TokenSeconds.never } ?? false
+        marks[table].map { $0.largest(in: tokens) > TokenTimeMap.never } ?? false
     }
 
     /// Clears the marks older than `cutAtSeconds`, the time as of which a repair made all replicas equal.
     package func clear(_ table: UUID, _ tokens: ClosedRange<Token>, cutAtSeconds: Int64) {
         // Marks are dated ahead of their writes, so writes from the last seconds before that time are repaired again.
         marks.change(table) { known in
-            known.change(tokens) { $0 < cutAtSeconds ? TokenSeconds.never : $0 }
+            known.change(tokens) { $0 < cutAtSeconds ? TokenTimeMap.never : $0 }
         }
     }
 

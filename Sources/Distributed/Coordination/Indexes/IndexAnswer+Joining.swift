@@ -1,17 +1,17 @@
 import DataModel
 import Storage
 
-extension IndexAnswer {
+extension IndexResponse {
     /// Combines the responses of shards or nodes to a search that is not in token order. If one of them could not
     /// search, its response is the result.
-    init(joining answers: [IndexAnswer]) {
+    init(joining answers: [IndexResponse]) {
         if answers.count == 1 {
             self = answers[0]
             return
         }
-        var places: Set<IndexPlace> = []
+        var places: Set<IndexedRowKey> = []
         var (isAll, horizon): (Bool, Float) = (true, .infinity)
-        var ranked: [RankedPlace]?
+        var ranked: [RankedRowKey]?
         var statistics: TextStatistics?
         for answer in answers {
             switch answer {
@@ -25,10 +25,10 @@ extension IndexAnswer {
             case .statistics(let part): if statistics == nil { statistics = part } else { statistics?.add(part) }
             }
         }
-        let ordered: [(bytes: [UInt8], place: IndexPlace)] = places.map { ($0.bytes, $0) }
+        let ordered: [(bytes: [UInt8], place: IndexedRowKey)] = places.map { ($0.bytes, $0) }
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
-            statistics.map(IndexAnswer.statistics) ?? ranked.map(IndexAnswer.ranked)
+            statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)
             ?? .places(ordered.map(\.place), isComplete: isAll, horizon: horizon)
     }
 }

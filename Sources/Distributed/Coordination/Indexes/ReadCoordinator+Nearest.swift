@@ -10,15 +10,15 @@ package import Storage
 /// its data, using as few nodes as meet the consistency level in every range.
 extension ReadCoordinator {
     /// - Returns: Nil if too few nodes responded. The caller can then search the ranges one by one.
-    package func nearestPlaces(
-        _ request: PlaceRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
+    package func searchNearest(
+        _ request: IndexSearchRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
-    ) async -> IndexAnswer? {
+    ) async -> IndexResponse? {
         guard let first = plans.first, let nodes = fewestNodes(for: plans, level) else { return nil }
         let placement: UInt64 = first.placement
-        let gather = NearestGather(plans, level, asking: nodes)
+        let gather = NearestResponseCollector(plans, level, asking: nodes)
         for id in nodes { search(id, request, gather, placement, timeoutMilliseconds, trace) }
-        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchPatience) { [self] in
+        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in
             for id in gather.addSubstitutes(view.liveness) {
                 search(id, request, gather, placement, timeoutMilliseconds, trace)
             }
@@ -32,7 +32,7 @@ extension ReadCoordinator {
     }
 
     private func search(
-        _ id: NodeID, _ request: PlaceRequest, _ gather: NearestGather, _ placement: UInt64,
+        _ id: NodeID, _ request: IndexSearchRequest, _ gather: NearestResponseCollector, _ placement: UInt64,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) {
         guard gather.end == nil else { return }
@@ -40,7 +40,7 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    gather.add(try await node.places(request), from: id)
+                    gather.add(try await node.searchIndex(request), from: id)
                 } catch { gather.fail(id) }
             }
             return
@@ -58,7 +58,7 @@ extension ReadCoordinator {
     /// Returns few live nodes that together meet the consistency level in every range, preferring this node. Returns
     /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
-        var open: [(plan: ReplicaPlan, rule: AnswerRule, answered: UInt64)] = []
+        var open: [(plan: ReplicaPlan, rule: ConsistencyRequirement, answered: UInt64)] = []
         var seen: Set<ObjectIdentifier> = []
         for plan in plans where seen.insert(ObjectIdentifier(plan)).inserted {
             open.append((plan, plan.readRule(level), 0))
@@ -94,12 +94,12 @@ extension ReadCoordinator {
 /// Collects search responses until every range meets the consistency level, or one of them no longer can.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
-private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
-    private let parts: [(plan: ReplicaPlan, rule: AnswerRule)]
+private final class NearestResponseCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
+    private let parts: [(plan: ReplicaPlan, rule: ConsistencyRequirement)]
     private var asked: Set<NodeID>
     private var answered: Set<NodeID> = []
     private var lost: Set<NodeID> = []
-    private var answers: [IndexAnswer] = []
+    private var answers: [IndexResponse] = []
 
     init(_ plans: [ReplicaPlan], _ level: Consistency, asking nodes: [NodeID]) {
         var seen: Set<ObjectIdentifier> = []
@@ -122,13 +122,13 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
-            add(try PlaceRequest.readAnswer(body), from: node)
+            add(try IndexSearchRequest.readResponse(body), from: node)
         } catch { fail(node) }
     }
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { fail(node) }
 
-    func add(_ answer: IndexAnswer, from node: NodeID) {
+    func add(_ answer: IndexResponse, from node: NodeID) {
         guard end == nil else { return }
         guard answer != .tooMany, answer != .notReady else { return fail(node) }
         answers.append(answer)
@@ -143,7 +143,7 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
 
     private func isMet(by nodes: Set<NodeID>) -> Bool { parts.allSatisfy { isMet($0.plan, $0.rule, by: nodes) } }
 
-    private func isMet(_ plan: ReplicaPlan, _ rule: AnswerRule, by nodes: Set<NodeID>) -> Bool {
+    private func isMet(_ plan: ReplicaPlan, _ rule: ConsistencyRequirement, by nodes: Set<NodeID>) -> Bool {
         var positions: UInt64 = 0
         for position in 0..<plan.set.count where nodes.contains(plan.set.node(at: position)) {
             positions |= 1 << UInt64(position)
@@ -151,5 +151,5 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
         return rule.isMet(by: positions & rule.members)
     }
 
-    var answer: IndexAnswer { IndexAnswer(joining: answers) }
+    var answer: IndexResponse { IndexResponse(joining: answers) }
 }

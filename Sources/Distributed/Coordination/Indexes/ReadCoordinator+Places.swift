@@ -12,36 +12,36 @@ package import Storage
 extension ReadCoordinator {
     /// The delay before the spare replicas are queried too. Searches are far slower than reads, so the read latency
     /// estimate does not apply.
-    static let searchPatience: Duration = .milliseconds(300)
+    static let searchSpeculationDelay: Duration = .milliseconds(300)
 
     /// - Parameter plan: nil to search only the local data.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` if the replicas and this node both know of a newer placement.
-    package func places(
-        _ request: PlaceRequest, _ plan: ReplicaPlan?, _ level: Consistency, timeoutMilliseconds: UInt32,
+    package func searchIndex(
+        _ request: IndexSearchRequest, _ plan: ReplicaPlan?, _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
-    ) async throws -> IndexAnswer {
-        guard let plan else { return try await node.places(request) }
-        let rule: AnswerRule = plan.readRule(level)
+    ) async throws -> IndexResponse {
+        guard let plan else { return try await node.searchIndex(request) }
+        let rule: ConsistencyRequirement = plan.readRule(level)
         let alive: UInt64 = plan.alive(view.liveness) & rule.members
         if let shortage = rule.shortage(alive: alive) {
             if plan.placement < view.placementEpoch { throw PlacementMoved() }
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        let order: [Int] = scores.order(plan, alive) { view.isBetterAskedLast($0) }
+        let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
-        let gather = PlaceGather(
+        let gather = IndexResponseCollector(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)
-        gather.askAnother = { [unowned self, unowned gather] position in
-            self.ask(position, request, plan, gather, timeoutMilliseconds, trace)
+        gather.sendRequest = { [unowned self, unowned gather] position in
+            self.sendSearch(position, request, plan, gather, timeoutMilliseconds, trace)
         }
-        for position in chosen { gather.ask(position) }
-        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchPatience) { gather.speculate() }
+        for position in chosen { gather.query(position) }
+        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { gather.speculate() }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             gather.finish(.timedOut)
         }
         defer { timer.cancel() }
-        let end: PageEnd = await gather.wait()
+        let end: PageOutcome = await gather.wait()
         for position in gather.unready {
             trace?.add("The index is not ready on \(view.messages.traceText(of: plan.set.node(at: position)))")
         }
@@ -53,16 +53,16 @@ extension ReadCoordinator {
         case .timedOut,
             .failed where gather.failures.isSilence:
             throw CoordinationFailure.readTimedOut(
-                level, received: gather.answered.nonzeroBitCount, required: rule.needed, hasData: false)
+                level, received: gather.responded.nonzeroBitCount, required: rule.needed, hasData: false)
         case .failed:
             throw CoordinationFailure.readFailed(
-                level, received: gather.answered.nonzeroBitCount, required: rule.needed, hasData: false,
+                level, received: gather.responded.nonzeroBitCount, required: rule.needed, hasData: false,
                 failures: gather.failures)
         }
     }
 
-    private func ask(
-        _ position: Int, _ request: PlaceRequest, _ plan: ReplicaPlan, _ gather: PlaceGather,
+    private func sendSearch(
+        _ position: Int, _ request: IndexSearchRequest, _ plan: ReplicaPlan, _ gather: IndexResponseCollector,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) {
         let target: NodeID = plan.set.node(at: position)
@@ -70,7 +70,7 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    gather.answer(position, try await node.places(request))
+                    gather.answer(position, try await node.searchIndex(request))
                 } catch {
                     gather.fail(position, ReplicaError.reason(error))
                 }

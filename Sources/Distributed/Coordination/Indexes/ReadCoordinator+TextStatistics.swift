@@ -11,7 +11,7 @@ package typealias ReplicatedTokens = (tokens: ClosedRange<Token>, plan: ReplicaP
 /// depend on the replication factor or on the number of nodes.
 extension ReadCoordinator {
     /// The timeout of each round of requests, after which other replicas are queried.
-    private static let statisticsPatienceMilliseconds: [UInt32] = [500, 2_000, 8_000]
+    private static let statisticsTimeoutsMilliseconds: [UInt32] = [500, 2_000, 8_000]
 
     /// Never fails: the result is partial if no replica of some range has responded.
     package func textStatistics(
@@ -20,23 +20,23 @@ extension ReadCoordinator {
     ) async -> TextStatistics {
         var total: TextStatistics = TextStatistics(termCount: terms.count)
         var (open, failed): ([ReplicatedTokens], Set<NodeID>) = (ranges, [])
-        for patience in ReadCoordinator.statisticsPatienceMilliseconds where !open.isEmpty {
+        for patience in ReadCoordinator.statisticsTimeoutsMilliseconds where !open.isEmpty {
             let timeout: UInt32 = max(1, min(patience, timeoutMilliseconds / 3))
             let shares: [(node: NodeID, ranges: [ReplicatedTokens])] = divide(&open, level, avoiding: failed)
             let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
                 var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
                 command.text = TextSearch(.statistics(terms: terms, TokenRanges(share.ranges.map(\.tokens))))
                 command.deadlineNanoseconds = host.time.monotonicNanoseconds + UInt64(timeout) * 1_000_000
-                return search(share.node, PlaceRequest(table: table, command: command), timeout, trace)
+                return search(share.node, IndexSearchRequest(table: table, command: command), timeout, trace)
             }
             let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {
                 for search in searches { search.finish(.failed("it did not answer in time")) }
             }
             defer { timer.cancel() }
             for (share, search) in zip(shares, searches) {
-                let isLast: Bool = patience == ReadCoordinator.statisticsPatienceMilliseconds.last
+                let isLast: Bool = patience == ReadCoordinator.statisticsTimeoutsMilliseconds.last
                 let tried: Set<NodeID> = failed.union([share.node])
-                var answer: StatisticsAnswer = await search.wait()
+                var answer: StatisticsResponse = await search.wait()
                 if case .counted(let part) = answer, part.isPartial, !isLast,
                     share.ranges.contains(where: { !tried.isSuperset(of: liveReplicas($0.plan, level)) })
                 {
@@ -87,18 +87,18 @@ extension ReadCoordinator {
     /// Returns the live replicas, best first.
     private func liveReplicas(_ plan: ReplicaPlan, _ level: Consistency) -> [NodeID] {
         let alive: UInt64 = plan.alive(view.liveness) & plan.readRule(level).members
-        return scores.order(plan, alive) { view.isBetterAskedLast($0) }.map(plan.set.node(at:))
+        return scores.order(plan, alive) { view.isLastResort($0) }.map(plan.set.node(at:))
     }
 
     private func search(
-        _ id: NodeID, _ request: PlaceRequest, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
+        _ id: NodeID, _ request: IndexSearchRequest, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) -> AwaitedSearch {
         let search: AwaitedSearch = AwaitedSearch()
         guard id != view.local else {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    search.take(try await node.places(request))
+                    search.receive(try await node.searchIndex(request))
                 } catch { search.finish(.failed("\(error)")) }
             }
             return search
@@ -117,14 +117,14 @@ extension ReadCoordinator {
     }
 }
 
-private enum StatisticsAnswer {
+private enum StatisticsResponse {
     case counted(TextStatistics)
     case failed(String)
 }
 
 /// Waits for one node's response. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class AwaitedSearch: Awaited<StatisticsAnswer>, ReplyReceiver, @unchecked Sendable {
-    func take(_ answer: IndexAnswer) {
+private final class AwaitedSearch: Awaited<StatisticsResponse>, ReplyReceiver, @unchecked Sendable {
+    func receive(_ answer: IndexResponse) {
         guard case .statistics(let statistics) = answer else {
             return finish(.failed("it does not have the index, or has run out of time"))
         }
@@ -133,7 +133,7 @@ private final class AwaitedSearch: Awaited<StatisticsAnswer>, ReplyReceiver, @un
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do {
-            take(try PlaceRequest.readAnswer(body))
+            receive(try IndexSearchRequest.readResponse(body))
         } catch { failed(tag, from: node, .malformed(node, "\(error)")) }
     }
 

@@ -48,15 +48,15 @@ package enum PaxosPromise: Hashable, Sendable {
 /// sends the response.
 package struct PaxosAcceptor: Sendable {
     /// Whether a ballot is high enough for the state's floor. Tests inject a wrong rule to see it detected.
-    private let mayAnswer: @Sendable (_ ballot: Ballot, _ floor: Ballot) -> Bool
+    private let isAcceptable: @Sendable (_ ballot: Ballot, _ floor: Ballot) -> Bool
 
     package init(mayAnswer: @escaping @Sendable (Ballot, Ballot) -> Bool = { $0 >= $1 }) {
-        self.mayAnswer = mayAnswer
+        self.isAcceptable = mayAnswer
     }
 
     /// Handles a prepare. The same ballot may be prepared again, to read further pages or as a duplicate message.
     package func prepare(_ ballot: Ballot, _ state: PaxosState) -> (PaxosState, PaxosPromise) {
-        guard mayAnswer(ballot, state.floor) else {
+        guard isAcceptable(ballot, state.floor) else {
             return (state, .refused(by: state.floor, isCourtesy: false))
         }
         var next: PaxosState = state
@@ -73,7 +73,7 @@ package struct PaxosAcceptor: Sendable {
             return (state, nil)
         }
         #if PLANTS
-        let isAnswered: Bool = mayAnswer(proposal.ballot, state.floor) || Plant.isOn(.acceptOlderBallot)
+        let isAnswered: Bool = isAcceptable(proposal.ballot, state.floor) || InjectedBug.isEnabled(.acceptOlderBallot)
         #else
         let isAnswered: Bool = mayAnswer(proposal.ballot, state.floor)
         #endif

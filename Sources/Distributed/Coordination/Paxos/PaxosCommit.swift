@@ -34,7 +34,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private(set) var isToBeRetried: Bool = false
 
     init(
-        _ message: PaxosCommitMessage, _ plan: ReplicaPlan, _ level: Consistency, _ rule: AnswerRule,
+        _ message: PaxosCommitMessage, _ plan: ReplicaPlan, _ level: Consistency, _ rule: ConsistencyRequirement,
         hints: any HintSink, local: NodeID, _ trace: RequestTrace?
     ) {
         self.message = message
@@ -54,11 +54,11 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
             change = changes.stamper.resume(message.decision.mutation)
         }
-        timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in timeIsUp() }
-        for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount) {
+        timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in deadlinePassed() }
+        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
             let node: NodeID = plan.set.node(at: position)
             if position == plan.localPosition {
-                commitHere(position, replica, host, loop)
+                commitLocally(position, replica, host, loop)
             } else if alive & 1 << UInt64(position) == 0 {
                 hint(node)
                 settle(quorum.replicaFailed(position))
@@ -73,12 +73,12 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         let outcome: SendOutcome = link.begin(
             .paxosCommit, for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
             placement: plan.placement, trace: trace)
-        guard outcome == .ready else { return refuse(position, node, .nodeDown) }
+        guard outcome == .ready else { return recordFailure(position, node, .nodeDown) }
         message.write(to: &link.output)
         link.end()
     }
 
-    private func commitHere(_ position: Int, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop) {
+    private func commitLocally(_ position: Int, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop) {
         host.background.run("commit to itself", on: loop) { [self] in
             do {
                 try await replica.commit(message, plannedAt: plan.placement)
@@ -86,7 +86,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
                 settle(quorum.replicaConfirmed(position))
             } catch {
                 if error as? ReplicaError == .otherPlacement { isStale = true }
-                refuse(position, local, ReplicaError.reason(error))
+                recordFailure(position, local, ReplicaError.reason(error))
             }
         }
     }
@@ -99,25 +99,25 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {
-        case .timedOut: timeIsUp()
+        case .timedOut: deadlinePassed()
         case .refused(_, let code, _):
-            if code == TransportFailure.stalePlacement || code == ReplicaFailure.otherPlacement.rawValue {
+            if code == TransportFailure.stalePlacement || code == ReplicaFailure.placementMismatch.rawValue {
                 isStale = true
             }
-            refuse(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown)
-        default: refuse(Int(truncatingIfNeeded: tag), node, .nodeDown)
+            recordFailure(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown)
+        default: recordFailure(Int(truncatingIfNeeded: tag), node, .nodeDown)
         }
     }
 
-    private func refuse(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
+    private func recordFailure(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
         guard quorum.silent & 1 << UInt64(position & 63) != 0 else { return }
         failures[node] = reason
         hint(node)
         settle(quorum.replicaFailed(position))
     }
 
-    private func timeIsUp() {
-        if quorum.deadlinePassed() { giveUp() }
+    private func deadlinePassed() {
+        if quorum.deadlinePassed() { failAsTimedOut() }
         var silent: UInt64 = quorum.silent
         while silent != 0 {
             let position: Int = silent.trailingZeroBitCount
@@ -147,7 +147,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         switch change {
         case .undecided: break
         case .succeeded: finish(nil)
-        case .failed where failures.isSilence || isStale: giveUp()
+        case .failed where failures.isSilence || isStale: failAsTimedOut()
         case .failed:
             finish(
                 .writeFailed(
@@ -157,7 +157,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         if quorum.isOver, quorum.isDecided { close() }
     }
 
-    private func giveUp() {
+    private func failAsTimedOut() {
         isToBeRetried = mayBeRetried && isStale
         let received: Int = quorum.rule.received(quorum.confirmed)
         finish(.writeTimedOut(.simple, level, received: received, required: quorum.rule.needed))

@@ -72,7 +72,7 @@ extension PaxosCoordinator {
             nowSeconds: request.read.nowSeconds, graceStart: request.read.graceStart,
             rowLimit: PaxosCoordinator.copiedRowLimit + 1)
         while true {
-            let answers: PrepareRound = await ask(round.ballot, read, round.promised, run)
+            let answers: PrepareRound = await prepareRound(round.ballot, read, round.promised, run)
             run.highest = max(run.highest, answers.highest)
             // If the last decision has changed, or a quorum has it by now, a new ballot has less work to do.
             guard answers.isPromised, answers.latestCommit == decision else { return false }
@@ -109,8 +109,8 @@ extension PaxosCoordinator {
                 // The rows may have been deleted and purged while this node was paused.
                 let slack: UInt64 = UInt64(ReadCoordinator.Round.repairSlackSeconds) * 1_000_000_000
                 guard host.time.monotonicNanoseconds < run.deadlineNanoseconds &+ slack else { return false }
-                let gather = PaxosGather(CopyRound(silent: targets), on: loop)
-                for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
+                let gather = PaxosResponseCollector(CopyRound(silent: targets), on: loop)
+                for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
                 where targets & 1 << UInt64(position) != 0 {
                     send(ReadRepair(span, piece), position, epoch, run, gather)
                 }
@@ -121,7 +121,7 @@ extension PaxosCoordinator {
     }
 
     private func send(
-        _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun, _ gather: PaxosGather<CopyRound>
+        _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun, _ gather: PaxosResponseCollector<CopyRound>
     ) {
         let node: NodeID = run.plan.set.node(at: position)
         guard position != run.plan.localPosition else {
@@ -148,7 +148,7 @@ extension PaxosCoordinator {
 }
 
 /// Waits for all participants to which a mutation was sent.
-private struct CopyRound: ParticipantAnswers, Sendable {
+private struct CopyRound: ParticipantResponses, Sendable {
     /// The positions that have not confirmed it.
     var silent: UInt64
     var hasRefusal = false

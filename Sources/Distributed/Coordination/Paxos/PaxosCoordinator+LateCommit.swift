@@ -6,7 +6,7 @@ import Storage
 /// While a coordinator is paused, others may finish its value, delete the rows and purge the tombstones. Its commit would
 /// bring the rows back.
 extension PaxosCoordinator {
-    /// For this long, replicas prevent younger requests from finishing the value (`PromiseCourtesy`).
+    /// For this long, replicas prevent younger requests from finishing the value (`ProposerPriority`).
     private static let pauseNanoseconds: UInt64 = 200_000_000
 
     /// Whether a chosen value must no longer be committed. The proposer of the next value has sent it to all replicas.
@@ -27,7 +27,7 @@ extension PaxosCoordinator {
         let look: PaxosRun = PaxosRun(run.request, isRead: true, since: run.since, deadline: deadline, self)
         look.highest = max(run.highest, decision.ballot)
         let round: PrepareRound
-        do { round = try await promises(look) } catch {
+        do { round = try await prepareUntilPromised(look) } catch {
             run.trace?.add("The commit is left to the next ballot, because no quorum answered: \(error)")
             let needed: Int = run.rule.needed
             throw decision.transaction == nil
@@ -45,8 +45,8 @@ extension PaxosCoordinator {
         guard decision.transaction != nil || age <= PaxosCoordinator.commitMicroseconds else {
             throw .outcomeUnknown(run.request.serial, received: 0, required: run.rule.needed)
         }
-        let (level, serial): (Consistency, AnswerRule) = (run.request.commit, run.rule)
-        let asked: AnswerRule = run.plan.writeRule(level)
+        let (level, serial): (Consistency, ConsistencyRequirement) = (run.request.commit, run.rule)
+        let asked: ConsistencyRequirement = run.plan.writeRule(level)
         let isImplied: Bool =
             asked.others.isEmpty && serial.members & ~asked.members == 0 && asked.needed <= serial.needed
         guard level == .any || isImplied else {
@@ -55,7 +55,7 @@ extension PaxosCoordinator {
     }
 
     /// Commits the value of another request, without waiting for the replicas.
-    func passOn(_ decision: PaxosProposal, _ run: PaxosRun) async {
+    func commitInBackground(_ decision: PaxosProposal, _ run: PaxosRun) async {
         // After an error, the next ballot finds the value again.
         if (try? await isSuperseded(decision, run)) == false { startCommit(decision, run) }
     }

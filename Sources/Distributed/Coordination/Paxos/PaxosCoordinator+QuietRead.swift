@@ -12,7 +12,7 @@ extension PaxosCoordinator {
 
     /// Returns nil if the read needs a ballot.
     func readQuietly(_ run: PaxosRun) async throws -> MergedPage? {
-        let round: PrepareRound = await ask(.none, run.request.read, try participants(run), run)
+        let round: PrepareRound = await prepareRound(.none, run.request.read, try participants(run), run)
         run.highest = max(run.highest, round.highest)
         run.received = run.rule.received(round.promised)
         return round.unanimousPage.map { MergedPage(pages: [$0], covered: $0.covered) }
@@ -24,7 +24,7 @@ extension PaxosState {
     /// earlier proposal can still be chosen, and no later ballot has been promised by a quorum.
     var isQuiet: Bool {
         #if PLANTS
-        if Plant.isOn(.readPastProposal) { return true }
+        if InjectedBug.isEnabled(.readPastProposal) { return true }
         #endif
         guard let accepted else { return floor == committed?.ballot ?? .none }
         return accepted.isEmpty && floor == accepted.ballot

@@ -23,7 +23,7 @@ extension PaxosCoordinator {
         guard let placement = replica.placement, let plan = placement.plan(of: run.request.table, run.request.token),
             plan.set.fingerprint != run.plan.set.fingerprint
         else { return }
-        try run.take(plan, local: view.local)
+        try run.switchPlan(plan, local: view.local)
     }
 
     private func stamp(_ run: PaxosRun) -> PlacementStamp {
@@ -38,9 +38,9 @@ extension PaxosCoordinator {
     }
 
     /// Backs off after contention.
-    func pause(_ run: PaxosRun) async throws {
+    func backOff(_ run: PaxosRun) async throws {
         run.contentionCount += 1
-        try await host.time.sleep(for: run.pause.next(host.entropy, isShort: !run.attempts.isEmpty))
+        try await host.time.sleep(for: run.backoff.next(host.entropy, isShort: !run.attempts.isEmpty))
     }
 
     // MARK: Prepare
@@ -48,47 +48,47 @@ extension PaxosCoordinator {
     /// Prepares new ballots until a quorum promises one.
     ///
     /// - Throws: `CoordinationFailure`.
-    func promises(_ run: PaxosRun) async throws -> PrepareRound {
+    func prepareUntilPromised(_ run: PaxosRun) async throws -> PrepareRound {
         while true {
-            guard run.left(host.time) > .zero else { throw run.failure }
+            guard run.remainingTime(host.time) > .zero else { throw run.failure }
             try followPlacement(run)
-            let round: PrepareRound = await ask(nextBallot(run), run.request.read, try participants(run), run)
+            let round: PrepareRound = await prepareRound(nextBallot(run), run.request.read, try participants(run), run)
             run.highest = max(run.highest, round.highest)
             if round.isPromised {
                 run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
                 return round
             }
             run.received = run.rule.received(round.promised)
-            if round.hasMetOlderRequest { run.hasGivenWay = true }
+            if round.hasMetOlderRequest { run.hasYielded = true }
             if round.hasOtherPlacement {
                 // Either this node has just learned that its metadata is stale, or the replicas soon will.
-                try await host.time.sleep(for: run.pause.next(host.entropy))
+                try await host.time.sleep(for: run.backoff.next(host.entropy))
             } else if round.hasRefusal {
-                try await pause(run)
+                try await backOff(run)
             } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
                 throw run.failure(round.failures)
             } else if round.isLost {
                 // Connections have just broken, but the nodes may be back immediately.
-                try await host.time.sleep(for: run.pause.next(host.entropy))
+                try await host.time.sleep(for: run.backoff.next(host.entropy))
             }
         }
     }
 
     /// Prepares one ballot on `targets`, together with a read.
-    func ask(_ ballot: Ballot, _ read: PageRequest, _ targets: UInt64, _ run: PaxosRun) async -> PrepareRound {
+    func prepareRound(_ ballot: Ballot, _ read: PageRequest, _ targets: UInt64, _ run: PaxosRun) async -> PrepareRound {
         let plan: ReplicaPlan = run.plan
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
-        let gather = PaxosGather(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
-        let limit: Duration = run.left(host.time)
+        let gather = PaxosResponseCollector(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
+        let limit: Duration = run.remainingTime(host.time)
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
-        for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
+        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
             let message = PaxosPrepare(
                 ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table,
                 key: run.request.key, read: read)
             if position == plan.localPosition {
-                prepareHere(message, position, run, gather)
+                prepareLocally(message, position, run, gather)
             } else {
                 send(message, to: plan.set.node(at: position), position, limit, run, gather)
             }
@@ -98,7 +98,7 @@ extension PaxosCoordinator {
 
     private func send(
         _ message: PaxosPrepare, to node: NodeID, _ position: Int, _ limit: Duration, _ run: PaxosRun,
-        _ gather: PaxosGather<PrepareRound>
+        _ gather: PaxosResponseCollector<PrepareRound>
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
@@ -109,17 +109,17 @@ extension PaxosCoordinator {
         link.end()
     }
 
-    private func prepareHere(
-        _ message: PaxosPrepare, _ position: Int, _ run: PaxosRun, _ gather: PaxosGather<PrepareRound>
+    private func prepareLocally(
+        _ message: PaxosPrepare, _ position: Int, _ run: PaxosRun, _ gather: PaxosResponseCollector<PrepareRound>
     ) {
         let trace: RequestTrace? = run.trace
         let local: NodeID = view.local
         let replica: PaxosReplica = self.replica
         host.background.run("promise to itself", on: loop) {
             do {
-                let answer: PrepareAnswer = try await replica.prepare(message)
+                let answer: PrepareResponse = try await replica.prepare(message)
                 trace?.add(answer, to: message)
-                gather.update { $0.answered(position, answer.promise, answer.page) }
+                gather.update { $0.recordResponse(position, answer.promise, answer.page) }
             } catch {
                 gather.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
@@ -135,24 +135,24 @@ extension PaxosCoordinator {
         if let latest = promises.latestCommit {
             decision = try await catchUp(with: latest, promises, run)
             guard decision != nil else {
-                try await pause(run)
+                try await backOff(run)
                 return ProposeRound(run.rule, asked: 0)
             }
         }
         let plan: ReplicaPlan = run.plan
         let targets: UInt64 = try participants(run)
         let limit: Duration = run.request.timeouts.write
-        let gather = PaxosGather(ProposeRound(run.rule, asked: targets), on: loop)
+        let gather = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop)
         run.proposedNanoseconds = host.time.monotonicNanoseconds
         run.trace?.add("Proposing with ballot \(proposal.ballot.uuid)")
-        for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
+        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
             var message = PaxosPropose(
                 placement: stamp(run), table: run.request.table, key: run.request.key, proposal: proposal,
                 decision: promises.lacksLatestCommit(position) ? decision : nil)
             message.truncation = run.truncation
             if position == plan.localPosition {
-                proposeHere(message, position, run, gather)
+                proposeLocally(message, position, run, gather)
             } else {
                 send(message, to: plan.set.node(at: position), position, limit, run, gather)
             }
@@ -160,13 +160,13 @@ extension PaxosCoordinator {
         let answers: ProposeRound = await gather.wait(atMost: limit)
         run.received = run.rule.received(answers.accepted)
         run.highest = max(run.highest, answers.highest)
-        if !answers.isChosen { try await pause(run) }
+        if !answers.isChosen { try await backOff(run) }
         return answers
     }
 
     private func send(
         _ message: PaxosPropose, to node: NodeID, _ position: Int, _ limit: Duration, _ run: PaxosRun,
-        _ gather: PaxosGather<ProposeRound>
+        _ gather: PaxosResponseCollector<ProposeRound>
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
@@ -177,8 +177,8 @@ extension PaxosCoordinator {
         link.end()
     }
 
-    private func proposeHere(
-        _ message: PaxosPropose, _ position: Int, _ run: PaxosRun, _ gather: PaxosGather<ProposeRound>
+    private func proposeLocally(
+        _ message: PaxosPropose, _ position: Int, _ run: PaxosRun, _ gather: PaxosResponseCollector<ProposeRound>
     ) {
         let trace: RequestTrace? = run.trace
         let local: NodeID = view.local
@@ -187,7 +187,7 @@ extension PaxosCoordinator {
             do {
                 let refusedBy: Ballot? = try await replica.propose(message)
                 trace?.add(refusedBy: refusedBy, message)
-                gather.update { $0.answered(position, refusedBy: refusedBy) }
+                gather.update { $0.recordResponse(position, refusedBy: refusedBy) }
             } catch {
                 gather.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
@@ -226,7 +226,7 @@ extension PaxosCoordinator {
         run.trace?.add("Committing proposal with ballot \(decision.ballot.uuid)")
         var message = PaxosCommitMessage(table: run.request.table, key: run.request.key, decision: decision)
         message.truncation = run.truncation
-        let (level, rule): (Consistency, AnswerRule) = run.request.commitRule(
+        let (level, rule): (Consistency, ConsistencyRequirement) = run.request.commitRule(
             of: decision, at: level ?? run.request.commit, plan, local: view.local)
         let commit = PaxosCommit(message, plan, level, rule, hints: hints, local: view.local, run.trace)
         commit.mayBeRetried = mayBeRetried
@@ -255,7 +255,7 @@ extension PaxosCoordinator {
     /// Sends a message whose loss costs only time.
     private func announce(_ message: PaxosCommitMessage, to positions: UInt64, of plan: ReplicaPlan) {
         let targets: UInt64 = plan.alive(view.liveness) & positions
-        for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
+        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
             if position == plan.localPosition {
                 replica.release(message)

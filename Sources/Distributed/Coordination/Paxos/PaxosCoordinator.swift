@@ -17,7 +17,7 @@ import Storage
 /// can be.
 ///
 /// Local requests for one partition run one at a time, oldest first. Contention between nodes is resolved by random
-/// backoff and by priority for the request that has waited longest (`PromiseCourtesy`).
+/// backoff and by priority for the request that has waited longest (`ProposerPriority`).
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class PaxosCoordinator: @unchecked Sendable {
@@ -56,12 +56,12 @@ package final class PaxosCoordinator: @unchecked Sendable {
         _ request: PaxosRequest, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         try checkCommitLevel(of: request)
-        return try await carryOut(request, isRead: false, body)
+        return try await execute(request, isRead: false, body)
     }
 
     /// - Throws: `.unavailable` if too few replicas are up to write a decision.
     func checkCommitLevel(of request: PaxosRequest) throws(CoordinationFailure) {
-        let rule: AnswerRule = request.plan.writeRule(request.commit)
+        let rule: ConsistencyRequirement = request.plan.writeRule(request.commit)
         let alive: UInt64 = request.plan.writable(view.liveness)
         if request.commit != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(
@@ -74,12 +74,12 @@ package final class PaxosCoordinator: @unchecked Sendable {
     ///
     /// - Throws: `CoordinationFailure`.
     package func read(_ request: PaxosRequest) async throws -> MergedPage {
-        try await carryOut(request, isRead: true) { pages, _ in
+        try await execute(request, isRead: true) { pages, _ in
             PaxosChoice(mutation: nil, result: pages.first ?? MergedPage(pages: [], covered: nil))
         }
     }
 
-    private func carryOut<Result>(
+    private func execute<Result>(
         _ request: PaxosRequest, isRead: Bool, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
@@ -87,14 +87,14 @@ package final class PaxosCoordinator: @unchecked Sendable {
             seniority.isEmpty ? nil : seniority.take(for: [request.token], now: host.time.monotonicNanoseconds)
         let run = PaxosRun(request, isRead: isRead, since: inherited ?? view.clock.next(), deadline: deadline, self)
         do {
-            return try await carryOut(run, body)
-        } catch let failure as CoordinationFailure where run.hasGivenWay {
+            return try await execute(run, body)
+        } catch let failure as CoordinationFailure where run.hasYielded {
             seniority.keep(run.since, for: [request.token], now: host.time.monotonicNanoseconds)
             throw failure
         }
     }
 
-    private func carryOut<Result>(_ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>)
+    private func execute<Result>(_ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>)
         async throws -> Result
     {
         _ = try participants(run)
@@ -106,14 +106,14 @@ package final class PaxosCoordinator: @unchecked Sendable {
         if hasToWait, mayReadQuietly(run), let page = try await readQuietly(run) {
             return try body([page], .none).result
         }
-        if run.plan.isLocalOnly, let result = try await decideAlone(run, body) { return result }
+        if run.plan.isLocalOnly, let result = try await decideAsSoleReplica(run, body) { return result }
         var results: [Ballot: Result] = [:]
         while true {
-            let round: PrepareRound = try await promises(run)
+            let round: PrepareRound = try await prepareUntilPromised(run)
             switch round.step(attempts: run.attempts.map(\.origin)) {
             case .applied(let origin):
                 if let result = try await settled(results[origin], origin, round, run) { return result }
-            case .lostSight:
+            case .outcomeUnknown:
                 throw run.failure
             case .finish(let value):
                 if let record = value.transaction {
@@ -155,7 +155,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
             try await commit(again, run)
             return result
         }
-        await passOn(again, run)
+        await commitInBackground(again, run)
         return nil
     }
 
@@ -205,7 +205,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         var (request, next): (PageRequest, PrepareRound?) = (read.firstPage, first)
         var (merged, byteCount): ([MergedPage], Int) = ([], 0)
         while true {
-            if next == nil { next = try await readOn(request, round, run) }
+            if next == nil { next = try await readNextPage(request, round, run) }
             guard let answers = next.take() else { return nil }
             let page: MergedPage = PaxosCoordinator.merge(answers.pages, isReversed: request.command.isReversed)
             merged.append(page)
@@ -220,14 +220,14 @@ package final class PaxosCoordinator: @unchecked Sendable {
     }
 
     /// Reads a further page. A different quorum may lack the last commit entirely; the original quorum is then queried.
-    private func readOn(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws -> PrepareRound? {
+    private func readNextPage(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws -> PrepareRound? {
         for targets in [UInt64.max, round.promised] {
-            let next: PrepareRound = await ask(round.ballot, request, try participants(run) & targets, run)
+            let next: PrepareRound = await prepareRound(round.ballot, request, try participants(run) & targets, run)
             run.highest = max(run.highest, next.highest)
             guard next.isPromised else { break }
             if next.latestCommit?.origin == round.latestCommit?.origin { return next }
         }
-        try await pause(run)
+        try await backOff(run)
         return nil
     }
 

@@ -63,7 +63,7 @@ package struct PaxosPrepare: Sendable, Hashable {
 ///
 ///     response := 0 (u8) · ballot (16) · is courtesy u8
 ///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page) · [proposal] · [proposal] · [page]
-package struct PrepareAnswer: Sendable, Hashable {
+package struct PrepareResponse: Sendable, Hashable {
     package let promise: PaxosPromise
     package let page: ReadPage?
 
@@ -120,7 +120,7 @@ package struct PaxosPropose: Sendable, Hashable {
     /// Applied before the proposal is accepted.
     package let decision: PaxosProposal?
     /// The oldest finished-truncation stamp among the replicas that were read for the value; nil before
-    /// `Formats.checkedWrites`.
+    /// `FormatVersion.checkedWrites`.
     package var truncation: Int64?
 
     package init(
@@ -161,7 +161,7 @@ package struct PaxosPropose: Sendable, Hashable {
 }
 
 /// The response to a proposal: 1 (u8) if it was accepted, or 0 (u8) followed by the higher ballot (16).
-package enum ProposeAnswer {
+package enum ProposeResponse {
     package static func write(refusedBy ballot: Ballot?, to writer: inout ByteWriter) {
         writer.write(UInt8(ballot == nil ? 1 : 0))
         ballot?.write(to: &writer)

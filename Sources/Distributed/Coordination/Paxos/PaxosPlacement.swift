@@ -44,7 +44,7 @@ package final class PaxosPlacement: @unchecked Sendable {
     private let loop: any Loop
 
     /// How long a message waits for this node to catch up with the coordinator's epoch.
-    private static let patience: Duration = .milliseconds(500)
+    private static let catchUpTimeout: Duration = .milliseconds(500)
 
     package init(view: ClusterView, tables: @escaping TableLookup, applied: AppliedEpoch, loop: any Loop) {
         self.view = view
@@ -76,6 +76,6 @@ package final class PaxosPlacement: @unchecked Sendable {
     /// Waits until this node reaches the coordinator's epoch. Returns false if it already had, or on timeout.
     func catchUp(with stamp: PlacementStamp) async -> Bool {
         guard stamp.epoch > applied.epoch else { return false }
-        return await applied.wait(for: stamp.epoch, within: PaxosPlacement.patience, on: loop)
+        return await applied.wait(for: stamp.epoch, within: PaxosPlacement.catchUpTimeout, on: loop)
     }
 }

@@ -5,7 +5,7 @@ import Primitives
 import Storage
 
 /// The outcome of a decision made by a sole replica.
-struct LoneDecision<Result> {
+struct SoleReplicaDecision<Result> {
     let result: Result
     let isWritten: Bool
     /// The commit log position that must be durable before the result is returned.
@@ -26,12 +26,12 @@ extension PaxosReplica {
     ///   node is no longer the only replica.
     /// - Throws: `ReplicaError` or `CoordinationFailure.overloaded` if nothing was written; `.outcomeUnknown`; what
     ///   `body` throws.
-    func decideAlone<Result>(
+    func decideAsSoleReplica<Result>(
         _ run: PaxosRun, _ clock: HybridClock, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
-    ) async throws -> LoneDecision<Result>? {
+    ) async throws -> SoleReplicaDecision<Result>? {
         let request: PaxosRequest = run.request
         let token: Token = request.token
-        guard await locks.enter(token, within: PaxosReplica.patience, on: shard.store.loop) else {
+        guard await locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop) else {
             throw ReplicaError.storage(.overloaded)
         }
         defer { locks.leave(token) }
@@ -42,13 +42,13 @@ extension PaxosReplica {
             truncation: shard.admission.truncations?.finished(request.table))
         ticket.isSoleReplica = true
         let now: UInt64 = shard.host.time.monotonicNanoseconds
-        guard stored.state.isFinished, !stored.withholdsIntent, !courtesy.mustWait(token, since: run.since, now: now)
+        guard stored.state.isFinished, !stored.withholdsIntent, !proposerPriority.mustWait(token, since: run.since, now: now)
         else { return nil }
-        let pages: [MergedPage] = try await ownPages(run)
+        let pages: [MergedPage] = try await readLocalPages(run)
         let ballot: Ballot = ballot(after: stored.state, clock)
         let choice: PaxosChoice<Result> = try body(pages, ballot)
         guard let mutation = choice.mutation, !mutation.isEmpty else {
-            return LoneDecision(result: choice.result, isWritten: false, position: shard.store.log.lastPosition)
+            return SoleReplicaDecision(result: choice.result, isWritten: false, position: shard.store.log.lastPosition)
         }
         guard let target = shard.store.table(request.table) else { throw ReplicaError.unknownTable(request.table) }
         let decision = PaxosProposal(
@@ -70,13 +70,13 @@ extension PaxosReplica {
         }
         do throws(ReplicaError) {
             let position: LogPosition = try await write(next, over: stored, request.table, request.key)
-            return LoneDecision(result: choice.result, isWritten: true, position: position)
+            return SoleReplicaDecision(result: choice.result, isWritten: true, position: position)
         } catch {
             throw CoordinationFailure.outcomeUnknown(request.serial, received: 0, required: 1)
         }
     }
 
-    private func ownPages(_ run: PaxosRun) async throws -> [MergedPage] {
+    private func readLocalPages(_ run: PaxosRun) async throws -> [MergedPage] {
         var pages: [MergedPage] = []
         var request: PageRequest = run.request.read
         var byteCount = 0
@@ -110,12 +110,12 @@ extension PaxosState {
 
 extension PaxosCoordinator {
     /// Decides on the sole-replica fast path. Returns nil if the full protocol is needed.
-    func decideAlone<Result>(
+    func decideAsSoleReplica<Result>(
         _ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result? {
-        let decision: LoneDecision<Result>
+        let decision: SoleReplicaDecision<Result>
         do {
-            guard let made = try await replica.decideAlone(run, view.clock, body) else { return nil }
+            guard let made = try await replica.decideAsSoleReplica(run, view.clock, body) else { return nil }
             decision = made
         } catch ReplicaError.storage(let failure) {
             throw failure
@@ -124,7 +124,7 @@ extension PaxosCoordinator {
         }
         run.leave()
         let limit: UInt32 = run.request.timeouts.write.paxosMilliseconds
-        switch await replica.shard.end(of: decision.position, timeoutMilliseconds: limit) {
+        switch await replica.shard.waitForOutcome(of: decision.position, timeoutMilliseconds: limit) {
         case .durable: return decision.result
         case .failed(let failure): throw failure
         case .timedOut:

@@ -21,13 +21,13 @@ package final class PaxosReplica: @unchecked Sendable {
     let placement: PaxosPlacement?
     private let lag: MetadataLag?
     let locks = PartitionLocks()
-    var courtesy: PromiseCourtesy
+    var proposerPriority: ProposerPriority
     var openIntents: OpenIntents = OpenIntents()
     private var scratch = ByteWriter(capacity: 256)
     private var lastClustering: (stateID: UUID, key: [UInt8])?
 
     /// How long a message waits for the partition lock.
-    static let patience: Duration = .seconds(2)
+    static let lockTimeout: Duration = .seconds(2)
     /// How long a request may still be waiting for its value to be decided, including the tolerated clock drift.
     private static let requestMicroseconds: Int64 = 120_000_000
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
@@ -43,7 +43,7 @@ package final class PaxosReplica: @unchecked Sendable {
         self.shard = shard
         self.table = table
         self.acceptor = acceptor
-        self.courtesy = PromiseCourtesy(courtesy)
+        self.proposerPriority = ProposerPriority(courtesy)
     }
 
     // MARK: Requests
@@ -51,16 +51,16 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Promises a ballot and performs its read.
     ///
     /// - Throws: `ReplicaError`.
-    package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareAnswer {
+    package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareResponse {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
         let truncation: Int64 = shard.admission.truncations?.finished(request.table) ?? 0
-        let (promise, position): (PaxosPromise, LogPosition) = try await inTurn(token) {
+        let (promise, position): (PaxosPromise, LogPosition) = try await withPartitionLock(token) {
             () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
-            return try await answer(request, token)
+            return try await handlePrepare(request, token)
         }
-        guard case .promised = promise else { return PrepareAnswer(promise: promise, page: nil) }
+        guard case .promised = promise else { return PrepareResponse(promise: promise, page: nil) }
         // Read the rows after the state, so that the page includes every decision that the state reports.
         var page: ReadPage?
         if let read = request.read {
@@ -71,10 +71,10 @@ package final class PaxosReplica: @unchecked Sendable {
             page?.truncation = truncation
         }
         try await waitUntilDurable(position)
-        return PrepareAnswer(promise: promise, page: page)
+        return PrepareResponse(promise: promise, page: page)
     }
 
-    private func answer(_ request: PaxosPrepare, _ token: Token) async throws(ReplicaError) -> (
+    private func handlePrepare(_ request: PaxosPrepare, _ token: Token) async throws(ReplicaError) -> (
         PaxosPromise, LogPosition
     ) {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
@@ -87,12 +87,12 @@ package final class PaxosReplica: @unchecked Sendable {
             return (.promised(accepted: accepted, committed: committed?.withoutMutation), shard.store.log.lastPosition)
         }
         let now: UInt64 = shard.host.time.monotonicNanoseconds
-        if courtesy.mustWait(token, since: request.since, now: now) {
+        if proposerPriority.mustWait(token, since: request.since, now: now) {
             return (.refused(by: stored.state.floor, isCourtesy: true), .start)
         }
         let (next, promise): (PaxosState, PaxosPromise) = acceptor.prepare(request.ballot, stored.state)
         guard case .promised = promise else { return (promise, .start) }
-        courtesy.promised(token, request.ballot, since: request.since, now: now)
+        proposerPriority.promised(token, request.ballot, since: request.since, now: now)
         return (promise, try await write(next, over: stored, request.table, request.key))
     }
 
@@ -112,7 +112,7 @@ package final class PaxosReplica: @unchecked Sendable {
     package func propose(_ request: PaxosPropose) async throws(ReplicaError) -> Ballot? {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
-        let (refusedBy, position): (Ballot?, LogPosition) = try await inTurn(token) { () throws(ReplicaError) in
+        let (refusedBy, position): (Ballot?, LogPosition) = try await withPartitionLock(token) { () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
             var isOvertaken: Bool {
@@ -126,11 +126,11 @@ package final class PaxosReplica: @unchecked Sendable {
             }
             // Its condition was evaluated on rows that a TRUNCATE is removing.
             if isOvertaken {
-                courtesy.finished(token, request.proposal.ballot)
+                proposerPriority.finished(token, request.proposal.ballot)
                 return (stored.state.floor, .start)
             }
             let (next, refusedBy): (PaxosState, Ballot?) = acceptor.propose(request.proposal, stored.state)
-            if request.proposal.isEmpty || refusedBy != nil { courtesy.finished(token, request.proposal.ballot) }
+            if request.proposal.isEmpty || refusedBy != nil { proposerPriority.finished(token, request.proposal.ballot) }
             let position: LogPosition = try await write(next, over: stored, request.table, request.key)
             // A ring change may have streamed the state while this waited for the disk, so the acceptance must not count.
             // `otherPlacement` would tell the coordinator that the value is not stored here.
@@ -151,10 +151,10 @@ package final class PaxosReplica: @unchecked Sendable {
         let token: Token = request.token
         if request.decision.isEmpty { return release(request) }
         if mayLackFeed(for: request), await lag?.catchUp(on: shard.store.loop) != nil { throw .lateChange }
-        let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
+        let position: LogPosition = try await withPartitionLock(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
             // A transaction keeps its priority until it is settled.
-            if request.decision.transaction == nil { courtesy.finished(token, request.decision.ballot) }
+            if request.decision.transaction == nil { proposerPriority.finished(token, request.decision.ballot) }
             let ticket = WriteTicket(.paxos, placementEpoch: epoch, truncation: request.truncation)
             let position: LogPosition = try await apply(
                 request.decision, &stored, request.table, request.key, ticket, isCatchUp: false)
@@ -177,7 +177,7 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Ends the priority of a ballot that its proposer has released.
     package func release(_ request: PaxosCommitMessage) {
         if request.isSettlement { noteSettlement(request) }
-        courtesy.finished(request.token, request.decision.ballot)
+        proposerPriority.finished(request.token, request.decision.ballot)
     }
 
     /// Applies a decision's rows and then its state. In that commit log order, the state never claims a decision whose
@@ -227,7 +227,7 @@ package final class PaxosReplica: @unchecked Sendable {
         var ticket: WriteTicket = ticket
         ticket.madeAt = decision.origin.microseconds
         do throws(ReplicaError) {
-            _ = try await shard.applyWithPatience(decision.mutation, to: target, ticket)
+            _ = try await shard.applyWhenAdmitted(decision.mutation, to: target, ticket)
             return true
         } catch {
             guard error == .obsolete else { throw error }
@@ -300,10 +300,10 @@ package final class PaxosReplica: @unchecked Sendable {
     // MARK: State
 
     /// Runs `body` under the partition lock.
-    private func inTurn<Value>(
+    private func withPartitionLock<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
-        if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.patience, on: shard.store.loop) {
+        if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop) {
             throw .storage(.overloaded)
         }
         defer { locks.leave(token) }
@@ -352,7 +352,7 @@ package final class PaxosReplica: @unchecked Sendable {
         var stored: PaxosTable.Stored = try await readRow(table, key, token)
         guard let target = shard.store.table(table) else { return stored }
         stored.expireAcceptedWrite(target.definition.options, now: shard.trustedSeconds)
-        if let time = shard.admission.truncations?.paxosCutoff(of: target.definition), !OutcomeKey.isOne(key) {
+        if let time = shard.admission.truncations?.paxosCutoff(of: target.definition), !OutcomeKey.matches(key) {
             stored.state = stored.state.truncated(at: time)
         }
         return stored
@@ -365,7 +365,7 @@ package final class PaxosReplica: @unchecked Sendable {
         let now: Int64 = shard.trustedSeconds
         do {
             let clustering: [UInt8] = try self.clustering(of: table)
-            let answer: RowAnswer = try store.readRow(
+            let answer: SingleRowResult = try store.readRow(
                 token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
             switch answer {
             case .none: return PaxosTable.Stored()
@@ -405,7 +405,7 @@ package final class PaxosReplica: @unchecked Sendable {
         do {
             let mutation: [UInt8] = self.table.mutation(
                 in: try clustering(of: table), key: key, from: stored, to: state, lifetime, receipt: newReceipt)
-            return try await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
+            return try await shard.applyWhenAdmitted(mutation, to: store, WriteTicket(.paxos))
         } catch {
             throw PaxosReplica.failure(error)
         }

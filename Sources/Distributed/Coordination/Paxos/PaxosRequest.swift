@@ -57,7 +57,7 @@ package struct PaxosRequest {
     package var token: Token { Token(ofKey: key.span.bytes) }
 
     /// Returns the quorum rule for promises and acceptances.
-    func serialRule(_ plan: ReplicaPlan, local: NodeID) -> AnswerRule {
+    func serialRule(_ plan: ReplicaPlan, local: NodeID) -> ConsistencyRequirement {
         guard let datacenter else { return plan.writeRule(serial) }
         let set: ReplicaSet = plan.set
         let datacenters: [String] = (0..<set.count).map { set.datacenter(at: $0) }
@@ -72,14 +72,14 @@ package struct PaxosRequest {
 
     /// Returns the level and rule of a commit. A transaction also needs a serial quorum, at any commit level.
     func commitRule(of decision: PaxosProposal, at commit: Consistency, _ plan: ReplicaPlan, local: NodeID) -> (
-        Consistency, AnswerRule
+        Consistency, ConsistencyRequirement
     ) {
         if decision.transaction == nil { return (commit, plan.writeRule(commit)) }
-        let quorum: AnswerRule = serialRule(plan, local: local)
+        let quorum: ConsistencyRequirement = serialRule(plan, local: local)
         if commit == .any { return (serial, quorum) }
-        let asked: AnswerRule = plan.writeRule(commit)
-        let groups: [AnswerRule.Group] = [quorum.first] + quorum.others + [asked.first] + asked.others
-        return (commit, AnswerRule(groups, needed: max(quorum.needed, asked.needed)))
+        let asked: ConsistencyRequirement = plan.writeRule(commit)
+        let groups: [ConsistencyRequirement.Group] = [quorum.first] + quorum.others + [asked.first] + asked.others
+        return (commit, ConsistencyRequirement(groups, needed: max(quorum.needed, asked.needed)))
     }
 }
 

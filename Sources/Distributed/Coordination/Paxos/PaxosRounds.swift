@@ -3,7 +3,7 @@ import Environment
 import Primitives
 
 /// Accumulates the participants' responses to one Paxos message. A position is a replica's index in its replica set.
-package protocol ParticipantAnswers: SendableMetatype {
+package protocol ParticipantResponses: SendableMetatype {
     mutating func replied(_ position: Int, _ body: RawSpan)
     mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure)
     /// Whether further responses cannot change the outcome.
@@ -15,9 +15,9 @@ package protocol ParticipantAnswers: SendableMetatype {
 /// Counts the promises for one ballot, and determines what must happen before a new value is proposed with it.
 ///
 /// A pure value: `PaxosCoordinator` feeds it responses and acts on `step`.
-package struct PrepareRound: ParticipantAnswers, Sendable {
+package struct PrepareRound: ParticipantResponses, Sendable {
     package let ballot: Ballot
-    package let rule: AnswerRule
+    package let rule: ConsistencyRequirement
     /// The positions to which the prepare was sent.
     package let asked: UInt64
     /// Pending replicas that are gaining the partition. They may still have deleted rows from an earlier ownership, so
@@ -41,7 +41,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
 
-    package init(_ ballot: Ballot, _ rule: AnswerRule, asked: UInt64, gaining: UInt64 = 0) {
+    package init(_ ballot: Ballot, _ rule: ConsistencyRequirement, asked: UInt64, gaining: UInt64 = 0) {
         self.ballot = ballot
         self.rule = rule
         self.asked = asked
@@ -51,7 +51,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
 
     package var hasRefusal: Bool { refused != 0 }
     /// Whether any replica has a different placement for the partition.
-    package var hasOtherPlacement: Bool { failures.values.contains(.otherPlacement) }
+    package var hasOtherPlacement: Bool { failures.values.contains(.placementMismatch) }
     package var isPromised: Bool { rule.isMet(by: promised) }
     /// Whether so many replicas have rejected or failed that a quorum is impossible.
     package var isLost: Bool { !rule.isMet(by: asked & ~refused & ~failedPositions) }
@@ -60,8 +60,8 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
 
     package mutating func replied(_ position: Int, _ body: RawSpan) {
         do throws(DecodingError) {
-            let answer = try PrepareAnswer(decoding: body)
-            answered(position, answer.promise, answer.page)
+            let answer = try PrepareResponse(decoding: body)
+            recordResponse(position, answer.promise, answer.page)
         } catch {
             failedPositions |= bit(position)
         }
@@ -72,7 +72,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         failedPositions |= bit(position)
     }
 
-    package mutating func answered(_ position: Int, _ promise: PaxosPromise, _ page: ReadPage?) {
+    package mutating func recordResponse(_ position: Int, _ promise: PaxosPromise, _ page: ReadPage?) {
         let bit: UInt64 = bit(position)
         guard asked & bit != 0, (promised | refused | failedPositions) & bit == 0 else { return }
         switch promise {
@@ -144,7 +144,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     var unanimousPage: ReadPage? {
         guard isPromised, let page = pages.first?.value else { return nil }
         #if PLANTS
-        if Plant.isOn(.readPastProposal) { return pages.min { $0.key < $1.key }?.value }
+        if InjectedBug.isEnabled(.readPastProposal) { return pages.min { $0.key < $1.key }?.value }
         #endif
         guard !hasOtherBallots, pages.count == promised.nonzeroBitCount else { return nil }
         return pages.values.allSatisfy { $0 == page } ? page : nil
@@ -158,7 +158,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         /// A value of this request was decided.
         case applied(origin: Ballot)
         /// It can no longer be determined whether a value of this request was decided.
-        case lostSight
+        case outcomeUnknown
         /// An unfinished value must be proposed again first.
         case finish(PaxosProposal)
         /// The proposer may read the partition and propose a new value.
@@ -175,15 +175,15 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
             case .undecided: break
             }
         }
-        if isLost { return .lostSight }
+        if isLost { return .outcomeUnknown }
         if let unfinished { return .finish(unfinished) }
         return .propose
     }
 }
 
 /// Counts the acceptances of a proposal.
-package struct ProposeRound: ParticipantAnswers, Sendable {
-    package let rule: AnswerRule
+package struct ProposeRound: ParticipantResponses, Sendable {
+    package let rule: ConsistencyRequirement
     package private(set) var asked: UInt64
     package private(set) var accepted: UInt64 = 0
     /// The highest ballot reported in a rejection.
@@ -192,7 +192,7 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
 
-    package init(_ rule: AnswerRule, asked: UInt64) {
+    package init(_ rule: ConsistencyRequirement, asked: UInt64) {
         self.rule = rule
         self.asked = asked
     }
@@ -207,7 +207,7 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
 
     package mutating func replied(_ position: Int, _ body: RawSpan) {
         do throws(DecodingError) {
-            answered(position, refusedBy: try ProposeAnswer.decode(body))
+            recordResponse(position, refusedBy: try ProposeResponse.decode(body))
         } catch {
             failedPositions |= bit(position)
         }
@@ -217,7 +217,7 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
         failures[node] = reason
         failedPositions |= bit(position)
         // The replica has not seen the value.
-        if reason == .otherPlacement { notSent(position) }
+        if reason == .placementMismatch { notSent(position) }
     }
 
     /// Records that the proposal did not reach a replica.
@@ -225,7 +225,7 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
         asked &= ~bit(position)
     }
 
-    package mutating func answered(_ position: Int, refusedBy other: Ballot?) {
+    package mutating func recordResponse(_ position: Int, refusedBy other: Ballot?) {
         let bit: UInt64 = bit(position)
         guard asked & bit != 0, (accepted | refused | failedPositions) & bit == 0 else { return }
         if let other {

@@ -11,17 +11,17 @@ final class PaxosRun: @unchecked Sendable {
     let isRead: Bool
     /// The replicas and their quorum rule. Both are replaced when the placement changes.
     private(set) var plan: ReplicaPlan
-    private(set) var rule: AnswerRule
+    private(set) var rule: ConsistencyRequirement
     /// When the request started, in microseconds. The request that has waited longer has priority.
     let since: Int64
     private(set) var deadlineNanoseconds: UInt64
     /// The highest ballot seen so far.
     var highest: Ballot = .none
-    var pause = ContentionPause()
+    var backoff = ContentionBackoff()
     var contentionCount = 0
     /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
     /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
-    var hasGivenWay: Bool = false
+    var hasYielded: Bool = false
     /// The proposals of this request whose fate is not known.
     var attempts: [PaxosProposal] = []
     /// The number of successful responses to the last message.
@@ -54,13 +54,13 @@ final class PaxosRun: @unchecked Sendable {
     ///
     /// - Throws: if the previous replicas may have accepted a value. A majority of the new ones cannot tell for
     ///   certain.
-    func take(_ plan: ReplicaPlan, local: NodeID) throws(CoordinationFailure) {
+    func switchPlan(_ plan: ReplicaPlan, local: NodeID) throws(CoordinationFailure) {
         guard attempts.isEmpty else { throw failure }
         self.plan = plan
         rule = request.serialRule(plan, local: local)
     }
 
-    func left(_ time: any TimeSource) -> Duration {
+    func remainingTime(_ time: any TimeSource) -> Duration {
         let now: UInt64 = time.monotonicNanoseconds
         return now >= deadlineNanoseconds ? .zero : .nanoseconds(Int64(clamping: deadlineNanoseconds - now))
     }
@@ -77,15 +77,15 @@ final class PaxosRun: @unchecked Sendable {
 
     /// - Throws: if the deadline passes first.
     func enter(_ time: any TimeSource, on loop: any Loop) async throws(CoordinationFailure) {
-        holdsLock = await locks.enter(request.token, since: since, within: left(time), on: loop)
-        guard holdsLock else { throw giveUpWaiting() }
-        if left(time) < request.timeouts.contention / 2 { hasGivenWay = true }
+        holdsLock = await locks.enter(request.token, since: since, within: remainingTime(time), on: loop)
+        guard holdsLock else { throw lockTimedOut() }
+        if remainingTime(time) < request.timeouts.contention / 2 { hasYielded = true }
     }
 
     /// Returns the client's error for a timeout while waiting for this node's other requests.
-    func giveUpWaiting() -> CoordinationFailure {
+    func lockTimedOut() -> CoordinationFailure {
         contentionCount += 1
-        hasGivenWay = true
+        hasYielded = true
         return failure
     }
 

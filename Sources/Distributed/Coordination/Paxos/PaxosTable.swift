@@ -36,13 +36,13 @@ package struct PaxosTable: Sendable {
         self.columns = [promised, acceptedBallot, accepted, committedBallot, committed, receipt].sorted()
     }
 
-    private static let form = ComparableForm(.uuid)
+    private static let uuidEncoding = ByteComparableEncoding(.uuid)
 
     /// The clustering key of a table's row.
     package func clustering(of table: UUID) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: 24)
         let bytes: [UInt8] = table.bytes
-        try ComparableEncoder.append(bytes.span.bytes, form: PaxosTable.form, descending: false, to: &writer)
+        try ComparableEncoder.append(bytes.span.bytes, form: PaxosTable.uuidEncoding, descending: false, to: &writer)
         return writer.array()
     }
 

@@ -43,7 +43,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
+    package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         let byteCount: Int = body.byteCount
         guard openCount < PaxosVerbs.openLimit, openByteCount + byteCount <= PaxosVerbs.openByteLimit else {
             return messages.fail(
@@ -55,13 +55,13 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         // The request has passed this fence, so it was planned by this placement or a later one.
         let epoch: UInt64 = messages.requiredEpoch
         host.background.run("paxos as a replica", on: loop) { [self] in
-            await answer(verb, bytes, epoch, reply)
+            await handle(verb, bytes, epoch, reply)
             openCount -= 1
             openByteCount -= byteCount
         }
     }
 
-    private func answer(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyPlace) async {
+    private func handle(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyAddress) async {
         do {
             switch verb {
             case .paxosPrepare: try await prepare(bytes, reply)
@@ -77,29 +77,29 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    private func prepare(_ bytes: [UInt8], _ reply: ReplyPlace) async throws {
+    private func prepare(_ bytes: [UInt8], _ reply: ReplyAddress) async throws {
         let request = try PaxosPrepare(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
-        let answer: PrepareAnswer = try await node.run(on: shard) { _ in try await replica.prepare(request) }
+        let answer: PrepareResponse = try await node.run(on: shard) { _ in try await replica.prepare(request) }
         messages.trace(of: reply)?.add(answer, to: request)
         guard let link = messages.beginReply(reply) else { return }
         answer.write(to: &link.output)
         link.end()
     }
 
-    private func propose(_ bytes: [UInt8], _ reply: ReplyPlace) async throws {
+    private func propose(_ bytes: [UInt8], _ reply: ReplyAddress) async throws {
         let request = try PaxosPropose(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
         let refusedBy: Ballot? = try await node.run(on: shard) { _ in try await replica.propose(request) }
         messages.trace(of: reply)?.add(refusedBy: refusedBy, request)
         guard let link = messages.beginReply(reply) else { return }
-        ProposeAnswer.write(refusedBy: refusedBy, to: &link.output)
+        ProposeResponse.write(refusedBy: refusedBy, to: &link.output)
         link.end()
     }
 
-    private func commit(_ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyPlace) async throws {
+    private func commit(_ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyAddress) async throws {
         let request = try PaxosCommitMessage(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]

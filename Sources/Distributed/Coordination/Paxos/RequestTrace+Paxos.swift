@@ -2,7 +2,7 @@ package import Cluster
 
 /// Trace events for a replica's part in a Paxos round.
 extension RequestTrace {
-    package func add(_ answer: PrepareAnswer, to message: PaxosPrepare) {
+    package func add(_ answer: PrepareResponse, to message: PaxosPrepare) {
         switch answer.promise {
         case .refused where message.ballot.isNone: add("A Paxos round may be in progress")
         case .promised where message.ballot.isNone: add("No Paxos round is in progress")

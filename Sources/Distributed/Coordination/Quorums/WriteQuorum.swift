@@ -14,7 +14,7 @@ public struct WriteQuorum {
         case failed
     }
 
-    public let rule: AnswerRule
+    public let rule: ConsistencyRequirement
     /// The replicas that were sent the write and have not responded.
     @usableFromInline var silentReplicas: UInt64
     @usableFromInline var confirmedReplicas: UInt64 = 0
@@ -25,7 +25,7 @@ public struct WriteQuorum {
 
     /// Starts a write that is sent to `replicas`.
     @inlinable
-    public init(_ rule: AnswerRule, sentTo replicas: UInt64, countsHints: Bool = false) {
+    public init(_ rule: ConsistencyRequirement, sentTo replicas: UInt64, countsHints: Bool = false) {
         self.rule = rule
         self.silentReplicas = replicas
         self.countsHints = countsHints

@@ -15,7 +15,7 @@ package final class FragmentCursor: SourceCursor {
     package private(set) var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
     package private(set) var row = UnsafeRawBufferPointer(start: nil, count: 0)
 
-    private struct RowPlace {
+    private struct RowSlice {
         var clustering: UnsafeRawBufferPointer
         var body: UnsafeRawBufferPointer
     }
@@ -24,7 +24,7 @@ package final class FragmentCursor: SourceCursor {
     private let limit: ReadMark?
     private let isReversed: Bool
     private var offset = 0
-    private var rows: [RowPlace] = []
+    private var rows: [RowSlice] = []
     private var nextRowIndex = 0
     private var isStarted = false
 
@@ -92,7 +92,7 @@ package final class FragmentCursor: SourceCursor {
         rows.removeAll(keepingCapacity: true)
         nextRowIndex = 0
         while let next = try mutation.nextRow() {
-            let place = RowPlace(
+            let place = RowSlice(
                 clustering: FragmentCursor.pointer(next.clustering), body: FragmentCursor.pointer(next.body))
             if let last = rows.last {
                 let order: Int = ByteOrder.compare(last.clustering, place.clustering)

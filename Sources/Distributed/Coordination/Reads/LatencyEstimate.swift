@@ -4,7 +4,7 @@
 package struct LatencyEstimate: Sendable {
     private static let sampleCount = 256
     /// The number of new samples after which the sorted copy is rebuilt.
-    private static let renewal = 32
+    private static let resortInterval = 32
 
     private var samples: [UInt64] = []
     private var next = 0
@@ -25,7 +25,7 @@ package struct LatencyEstimate: Sendable {
 
     /// Returns a latency percentile in nanoseconds, or nil if there are too few samples.
     package mutating func percentile(_ percent: Double) -> UInt64? {
-        if newCount >= LatencyEstimate.renewal {
+        if newCount >= LatencyEstimate.resortInterval {
             sorted = samples.sorted()
             newCount = 0
         }

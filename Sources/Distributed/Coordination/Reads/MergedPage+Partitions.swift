@@ -37,7 +37,7 @@ extension MergedPage {
             var own: ReadPage = page
             (own.fragments, own.covered) = (Array(fragments[start..<reader.offset]), nil)
             // No cursor counts this tombstone. A read of this partition alone would have omitted it.
-            if isDeleted { own.leftOut.tombstoneCount = 1 }
+            if isDeleted { own.omitted.tombstoneCount = 1 }
             parts[found].pages.append(own)
             index = found + 1
         }

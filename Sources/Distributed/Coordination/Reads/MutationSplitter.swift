@@ -24,7 +24,7 @@ package struct MutationSplitter {
     private let token: Token
     private let key: [UInt8]
     /// The bytes available for the contents of a piece.
-    private let room: Int
+    private let capacity: Int
     private var piece = Piece()
     private var pieces: [[UInt8]] = []
 
@@ -59,13 +59,13 @@ package struct MutationSplitter {
         self.table = table
         self.token = token
         self.key = key
-        self.room = room
+        self.capacity = room
     }
 
     /// - Parameter clustering: nil for the static row.
     private mutating func add(_ row: [UInt8], at clustering: [UInt8]?) throws(DecodingError) {
         let head: Int = MutationSplitter.overhead.row + (clustering?.count ?? 0)
-        let bodies: [[UInt8]] = try MutationSplitter.split(row: row, byteLimit: room - head)
+        let bodies: [[UInt8]] = try MutationSplitter.split(row: row, byteLimit: capacity - head)
         for (index, body) in bodies.enumerated() {
             if index > 0 { endPiece() }
             reserve(head + body.count)
@@ -101,7 +101,7 @@ package struct MutationSplitter {
 
     /// Reserves space in the current piece, or starts a new piece if it is full.
     private mutating func reserve(_ byteCount: Int) {
-        if piece.byteCount + byteCount > room { endPiece() }
+        if piece.byteCount + byteCount > capacity { endPiece() }
         piece.byteCount += byteCount
     }
 

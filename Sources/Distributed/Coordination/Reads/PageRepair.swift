@@ -9,7 +9,7 @@ package struct PageRepair {
     private let table: UUID
     private let isReversed: Bool
     private let cursors: [FragmentCursor]
-    private var standing: [Bool]
+    private var hasPartition: [Bool]
     private var repairs: [[[UInt8]]]
 
     /// Returns, for each of `pages`, the mutations that bring its replica up to date with the others, up to `limit`.
@@ -52,22 +52,22 @@ package struct PageRepair {
         self.table = table
         self.isReversed = isReversed
         self.cursors = pages.map { FragmentCursor($0.fragments, limit: limit, isReversed: isReversed) }
-        self.standing = pages.map { _ in false }
+        self.hasPartition = pages.map { _ in false }
         self.repairs = pages.map { _ in [] }
     }
 
     private mutating func run() throws(StorageError) {
-        for index in cursors.indices { standing[index] = try isReady(cursors[index].nextPartition()) }
+        for index in cursors.indices { hasPartition[index] = try isReady(cursors[index].nextPartition()) }
         while let first = firstPartition() {
             let token: Token = cursors[first].token
             let key = [UInt8](cursors[first].key)
             let active: [Bool] = cursors.indices.map { index in
-                standing[index] && cursors[index].token == token
+                hasPartition[index] && cursors[index].token == token
                     && key.withUnsafeBytes { ByteOrder.compare(cursors[index].key, $0) } == 0
             }
             try repairPartition(token, key, active)
             for index in cursors.indices where active[index] {
-                standing[index] = try isReady(cursors[index].nextPartition())
+                hasPartition[index] = try isReady(cursors[index].nextPartition())
             }
         }
     }
@@ -79,7 +79,7 @@ package struct PageRepair {
 
     private func firstPartition() -> Int? {
         var first: Int?
-        for index in cursors.indices where standing[index] {
+        for index in cursors.indices where hasPartition[index] {
             guard let best = first else {
                 first = index
                 continue
@@ -100,7 +100,7 @@ package struct PageRepair {
         var rows: [(clustering: [UInt8], body: [UInt8])] = []
         var ranges: [RangeDeletion] = []
 
-        var isNothing: Bool { deletion.isNone && staticRow.isEmpty && rows.isEmpty && ranges.isEmpty }
+        var isEmpty: Bool { deletion.isNone && staticRow.isEmpty && rows.isEmpty && ranges.isEmpty }
     }
 
     private mutating func repairPartition(_ token: Token, _ key: [UInt8], _ active: [Bool]) throws(StorageError) {
@@ -126,7 +126,7 @@ package struct PageRepair {
         let (merged, differing) = try merge(statics, shadow: deletion)
         if !merged.isEmpty { for index in differing { missing[index].staticRow = merged } }
         try repairRows(active, deletion, ranges, &missing)
-        for index in cursors.indices where !missing[index].isNothing {
+        for index in cursors.indices where !missing[index].isEmpty {
             repairs[index].append(encode(missing[index], token, key))
         }
     }

@@ -31,7 +31,7 @@ extension PageRequest {
         if command.firstPartitionSlices != nil { flags |= 4 }
         if command.columns != nil { flags |= 8 }
         if case .one = command.partitions { flags |= 16 }
-        if leavesOutDead { flags |= 32 }
+        if omitsDeadRows { flags |= 32 }
         if partitionRowLimit != nil { flags |= 64 }
         if !further.isEmpty { flags |= 128 }
         writer.write(flags)
@@ -81,7 +81,7 @@ extension PageRequest {
             throw .invalid(offset: reader.offset, what: "unknown flags of a read")
         }
         self.isDigest = flags & 1 != 0
-        self.leavesOutDead = flags & 32 != 0
+        self.omitsDeadRows = flags & 32 != 0
         let partitions = try PageRequest.readPartitions(&reader, isOne: flags & 16 != 0)
         let slices = try PageRequest.readSlices(&reader)
         let first = flags & 4 != 0 ? try PageRequest.readSlices(&reader) : nil

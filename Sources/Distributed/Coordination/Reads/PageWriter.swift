@@ -22,8 +22,8 @@ package final class PageWriter: @unchecked Sendable {
     /// Counts only tombstones within their grace period.
     private var tombstoneCount = 0
     private var covered: ReadMark?
-    private var leftOut = ReadPage.LeftOut()
-    private var hasLeftOut = false
+    private var leftOut = ReadPage.OmittedRows()
+    private var hasOmittedRows = false
     /// The digest contribution of the current partition's omitted rows.
     private var deadSum = DeadRowSum()
     private var scratch = ByteWriter.unallocated()
@@ -39,7 +39,7 @@ package final class PageWriter: @unchecked Sendable {
     // The partition that is being written.
     private var fragment: (start: Int, mutation: MutationWriter, token: Token)?
     /// The range of its key in `bytes`.
-    private var keyPlace: Range<Int> = 0..<0
+    private var keyRange: Range<Int> = 0..<0
     private var ranges: [RangeDeletion] = []
     /// The row at which a limit has ended the partition, if it has ranges.
     private var stopClustering: [UInt8]?
@@ -70,17 +70,17 @@ package final class PageWriter: @unchecked Sendable {
         bytes.removeAll(keepingAtMost: RowRead.keptByteCount)
         hashed.removeAll(keepingAtMost: RowRead.keptByteCount)
         (unwrittenByteCount, liveRowCount, tombstoneCount, rowsUntilBatch, stepCount) = (0, 0, 0, 0, 0)
-        (digest, leftOut, deadSum) = (PageDigest(), ReadPage.LeftOut(), DeadRowSum())
-        (covered, fragment, isFull, hasLeftOut) = (nil, nil, false, false)
+        (digest, leftOut, deadSum) = (PageDigest(), ReadPage.OmittedRows(), DeadRowSum())
+        (covered, fragment, isFull, hasOmittedRows) = (nil, nil, false, false)
     }
 
     /// The cursor steps between two yields to other work on the loop: well below 0.1 ms for small rows.
-    static var stepsInATurn: Int { internalLimit(128, small: 5) }
+    static var stepsPerYield: Int { internalLimit(128, small: 5) }
 
     /// Reads the cursor until it ends or the page is full, waiting for the disk if necessary.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
         while true {
-            switch try fill(from: cursor, stepCount: PageWriter.stepsInATurn) {
+            switch try fill(from: cursor, stepCount: PageWriter.stepsPerYield) {
             case .finished: return
             case .blocked: try await cursor.load()
             case .pausing: await Task.yield()
@@ -113,15 +113,15 @@ package final class PageWriter: @unchecked Sendable {
             case .row:
                 try add(cursor.clustering, cursor.row, at: cursor)
                 rowsUntilBatch &-= 1
-                if rowsUntilBatch < 0, !isFull, roomInPartition > 0 { try addBatch(from: cursor) }
-                if roomInPartition <= 0 { cursor.skipPartition() }
+                if rowsUntilBatch < 0, !isFull, remainingPartitionRows > 0 { try addBatch(from: cursor) }
+                if remainingPartitionRows <= 0 { cursor.skipPartition() }
             }
         }
         return .pausing
     }
 
     /// The number of live rows still wanted from the open partition.
-    private var roomInPartition: Int { (request.partitionRowLimit ?? .max) &- (liveRowCount &- earlierRowCount) }
+    private var remainingPartitionRows: Int { (request.partitionRowLimit ?? .max) &- (liveRowCount &- earlierRowCount) }
 
     /// Adds a batch of the next rows or partitions that need no merging.
     private func addBatch(from cursor: ReadCursor) throws(StorageError) {
@@ -129,7 +129,7 @@ package final class PageWriter: @unchecked Sendable {
         self.batch = batch
         let limit: Int = min(request.rowLimit - liveRowCount, 256)
         if request.partitionRowLimit != nil {
-            try cursor.fillInPartition(batch, limit: min(limit, roomInPartition), now: request.nowSeconds)
+            try cursor.fillInPartition(batch, limit: min(limit, remainingPartitionRows), now: request.nowSeconds)
         } else if case .one = request.command.partitions {
             try cursor.fillInPartition(batch, limit: limit, now: request.nowSeconds)
         } else {
@@ -137,7 +137,7 @@ package final class PageWriter: @unchecked Sendable {
         }
         rowsUntilBatch = batch.rows.count > 1 ? 0 : 8
         let arePartitions: Bool = batch.arePartitions
-        for row in batch.rows where !isFull && !hasTooManyTombstones && roomInPartition > 0 {
+        for row in batch.rows where !isFull && !hasTooManyTombstones && remainingPartitionRows > 0 {
             if arePartitions {
                 endPartition()
                 if isFull { break }
@@ -154,9 +154,9 @@ package final class PageWriter: @unchecked Sendable {
         var page = ReadPage(
             covered: covered, liveRowCount: liveRowCount, tombstoneCount: tombstoneCount, digest: digest,
             fragments: request.isDigest ? [] : bytes.array(), isDigest: request.isDigest)
-        page.leftOut = leftOut
+        page.omitted = leftOut
         // A count of zero tells the coordinator that nothing was omitted.
-        if hasLeftOut { page.leftOut.tombstoneCount = max(1, leftOut.tombstoneCount) }
+        if hasOmittedRows { page.omitted.tombstoneCount = max(1, leftOut.tombstoneCount) }
         return page
     }
 
@@ -170,7 +170,7 @@ package final class PageWriter: @unchecked Sendable {
         bytes.write(UInt32(0))
         let mutation = MutationWriter(table: request.table, token: token, key: key.bytes, to: &bytes)
         // The mutation's flags byte follows the key.
-        keyPlace = (bytes.count - 1 - key.count)..<(bytes.count - 1)
+        keyRange = (bytes.count - 1 - key.count)..<(bytes.count - 1)
         hashed.write(token.value)
         hashed.write(key)
         hashedHeadByteCount = hashed.count
@@ -180,7 +180,7 @@ package final class PageWriter: @unchecked Sendable {
         return mutation
     }
 
-    private var openKey: [UInt8] { [UInt8](bytes.unsafeBytes[keyPlace]) }
+    private var openKey: [UInt8] { [UInt8](bytes.unsafeBytes[keyRange]) }
 
     private func beginPartition(_ cursor: ReadCursor) throws(StorageError) {
         var mutation: MutationWriter = beginFragment(cursor.token, cursor.key)
@@ -194,7 +194,7 @@ package final class PageWriter: @unchecked Sendable {
             let body: Int = mutation.beginStaticRow(&bytes)
             bytes.write(row)
             mutation.endBody(body, &bytes)
-            hasLiveStatic = try take(row)
+            hasLiveStatic = try hashRow(row)
             // Each page of a partition repeats its static row, so a large one would leave no space for rows.
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
         }
@@ -212,14 +212,14 @@ package final class PageWriter: @unchecked Sendable {
     ) throws(StorageError) {
         var isLive = true
         if RowPurge.leavesAlive(row) {
-            var room: ReservedRoom = hashed.room(for: 4 &+ clustering.count &+ row.count)
+            var room: ReservedBytes = hashed.room(for: 4 &+ clustering.count &+ row.count)
             room.put(UInt32(truncatingIfNeeded: clustering.count))
             room.put(clustering)
             room.put(row)
             hashed.take(room)
         } else {
-            if request.leavesOutDead, try leaveOut(cursor, row.bytes, clustering.bytes) { return }
-            isLive = try take(row.bytes, clustering: clustering.bytes)
+            if request.omitsDeadRows, try omitDeadRows(cursor, row.bytes, clustering.bytes) { return }
+            isLive = try hashRow(row.bytes, clustering: clustering.bytes)
         }
         if request.isDigest, isLive {
             unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
@@ -231,7 +231,7 @@ package final class PageWriter: @unchecked Sendable {
             hasLiveRow = true
             liveRowCount += 1
         }
-        if !ranges.isEmpty, isAtLimit || roomInPartition <= 0 { stopClustering = [UInt8](clustering) }
+        if !ranges.isEmpty, isAtLimit || remainingPartitionRows <= 0 { stopClustering = [UInt8](clustering) }
         if isAtLimit, let open = fragment {
             covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
@@ -239,15 +239,15 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     /// Omits the current row and any following rows known to be dead. Returns false if the row has live data.
-    private func leaveOut(
+    private func omitDeadRows(
         _ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan
     ) throws(StorageError) -> Bool {
         do throws(DecodingError) {
             guard let count = try countTombstones(ofDead: row) else { return false }
-            hasLeftOut = true
+            hasOmittedRows = true
             tombstoneCount += count
             leftOut.tombstoneCount += count
-            if let cursor, let passage = cursor.passDead(at: request.nowSeconds, comparison: comparison(cursor)) {
+            if let cursor, let passage = cursor.skipDeadRows(at: request.nowSeconds, comparison: comparison(cursor)) {
                 deadSum += passage.sum
                 addEdges(passage.edges)
                 return true
@@ -313,11 +313,11 @@ package final class PageWriter: @unchecked Sendable {
         tombstoneCount += rangeCount
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
-        let isLeftOut: Bool = request.leavesOutDead && !hasLiveRow && !hasLiveStatic
+        let isLeftOut: Bool = request.omitsDeadRows && !hasLiveRow && !hasLiveStatic
         let leftOutKey: [UInt8]? = isLeftOut ? openKey : nil
         if isLeftOut {
             bytes.truncate(to: open.start)
-            hasLeftOut = true
+            hasOmittedRows = true
             // Tombstones past their grace period are not hashed either. Dead rows were counted when they were omitted.
             if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeCount) }
         }
@@ -342,7 +342,7 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     /// Hashes a row and counts its tombstones. Returns whether it has live data.
-    private func take(_ row: RawSpan, clustering: RawSpan? = nil) throws(StorageError) -> Bool {
+    private func hashRow(_ row: RawSpan, clustering: RawSpan? = nil) throws(StorageError) -> Bool {
         do throws(DecodingError) {
             var reader = try RowReader(row)
             var isLive: Bool = reader.marker?.isLive(at: request.nowSeconds) ?? false

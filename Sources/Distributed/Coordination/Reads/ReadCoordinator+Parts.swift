@@ -12,22 +12,22 @@ import Storage
 extension ReadCoordinator {
     /// Builds a page from parts. Returns nil if the whole page must be merged instead.
     func mergeParts(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round, _ policy: ReadPolicy,
+        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round, _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
         guard case .one = round.request.command.partitions,
-            let first = answers.first(where: { !$0.page.leftOut.edges.isEmpty })?.page
+            let first = answers.first(where: { !$0.page.omitted.edges.isEmpty })?.page
         else { return nil }
         let unread: [(position: Int, page: ReadPage)] = answers.map { ($0.position, $0.page.withoutData) }
         var whole: Round = round
-        whole.request.leavesOutDead = false
+        whole.request.omitsDeadRows = false
         whole.request.rowLimit = Int(UInt32.max)
         if policy.repairs {
             // A static row is in every part.
             whole.request.command.slices = []
             if try await merge(unread, rule, whole, policy, alive) == nil { return nil }
         }
-        let parts: [[ClusteringSlice]] = round.request.command.parts(at: first.leftOut.edges, upTo: first.covered)
+        let parts: [[ClusteringSlice]] = round.request.command.parts(at: first.omitted.edges, upTo: first.covered)
         // An edge inside a slice splits it in two.
         guard parts.joined().count <= PageRequest.maximumSliceCount else { return nil }
         guard let agreed = await compare(parts, answers.map(\.position), round) else { return nil }
@@ -50,13 +50,13 @@ extension ReadCoordinator {
         _ parts: [[ClusteringSlice]], _ positions: [Int], _ round: Round
     ) async -> [ReadPage?]? {
         let members: UInt64 = positions.reduce(0) { $0 | 1 << UInt64($1) }
-        let all = AnswerRule([AnswerRule.Group(members: members, needed: positions.count)])
-        let gathers: [PageGather] = parts.map { slices in
+        let all = ConsistencyRequirement([ConsistencyRequirement.Group(members: members, needed: positions.count)])
+        let gathers: [PageResponseCollector] = parts.map { slices in
             var part: Round = round
             part.request.command.slices = slices
             part.request.rowLimit = Int(UInt32.max)
-            let gather = PageGather(all, round.plan, needsData: true, host.time)
-            for position in positions { ask(position, isDigest: position != positions[0], part, gather) }
+            let gather = PageResponseCollector(all, round.plan, needsData: true, host.time)
+            for position in positions { sendRead(position, isDigest: position != positions[0], part, gather) }
             return gather
         }
         var agreed: [ReadPage?] = []

@@ -16,7 +16,7 @@ package struct MergedPage: Sendable {
     }
 
     /// The number of tombstones that a replica read for the page but omitted from it.
-    package var leftOutTombstoneCount: Int { pages.lazy.map(\.leftOut.tombstoneCount).max() ?? 0 }
+    package var omittedTombstoneCount: Int { pages.lazy.map(\.omitted.tombstoneCount).max() ?? 0 }
 
     /// Returns a cursor over the merged pages, up to `covered`.
     package func cursor(isReversed: Bool) -> ReadCursor {
@@ -69,8 +69,8 @@ package final class ReadCoordinator: @unchecked Sendable {
     private var unsettled: [UUID: TruncationSpan] = [:]
 
     /// The number of retries while a table is being truncated, and the first delay in milliseconds.
-    private static let truncationPatience = 3
-    private static let firstTruncationPause: Int64 = 10
+    private static let truncationRetryLimit = 3
+    private static let firstTruncationDelayMilliseconds: Int64 = 10
 
     package init(view: ClusterView, node: NodeReplica, host: Host, loop: any Loop) {
         self.view = view
@@ -128,27 +128,27 @@ package final class ReadCoordinator: @unchecked Sendable {
         timeoutMilliseconds: UInt32, excluded: UInt64 = 0, trace: RequestTrace?
     ) async throws -> MergedPage {
         var request: PageRequest = request
-        if request.leavesOutDead, view.messages.formats < .liveRows { request.leavesOutDead = false }
+        if request.omitsDeadRows, view.messages.formats < .liveRows { request.omitsDeadRows = false }
         let start: UInt64 = host.time.monotonicNanoseconds
         var count = 0
         var refusing: UInt64 = 0
         while true {
             let passed = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
             let left: UInt32 = timeoutMilliseconds > passed ? timeoutMilliseconds - passed : 1
-            let isLast: Bool = count >= ReadCoordinator.truncationPatience
+            let isLast: Bool = count >= ReadCoordinator.truncationRetryLimit
             let round = Round(
                 request: request, plan: plan, level: level, timeoutMilliseconds: left, trace: trace, isLast: isLast,
                 repairDeadlineSeconds: host.time.wallSeconds + Int64(left / 1_000) + Round.repairSlackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
-            } catch let refusal as RepairRefusal {
-                guard refusing == 0, refusal.isBearable else { throw refusal.failure }
+            } catch let refusal as ReadRepairRejection {
+                guard refusing == 0, refusal.hasEnoughReplicas else { throw refusal.failure }
                 refusing = refusal.positions
                 trace?.add("A replica rejected the read repair: retrying with other replicas")
                 continue
             }
             trace?.add("The table is being truncated: reading again")
-            try await host.time.sleep(for: .milliseconds(ReadCoordinator.firstTruncationPause << Int64(count)))
+            try await host.time.sleep(for: .milliseconds(ReadCoordinator.firstTruncationDelayMilliseconds << Int64(count)))
             count += 1
         }
     }
@@ -158,7 +158,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     /// - Parameter refusing: the positions of replicas that rejected a read repair. Others are queried instead.
     private func page(_ round: Round, _ policy: ReadPolicy, without refusing: UInt64) async throws -> MergedPage? {
         let (plan, level): (ReplicaPlan, Consistency) = (round.plan, round.level)
-        let rule: AnswerRule = plan.readRule(level)
+        let rule: ConsistencyRequirement = plan.readRule(level)
         let alive: UInt64 = plan.alive(view.liveness) & rule.members & ~refusing
         if let shortage = rule.shortage(alive: alive) {
             let failure: CoordinationFailure = .unavailable(level, required: shortage.required, alive: shortage.alive)
@@ -166,39 +166,39 @@ package final class ReadCoordinator: @unchecked Sendable {
             if plan.placement < view.placementEpoch { throw StalePlan(failure: failure) }
             throw failure
         }
-        let order: [Int] = scores.order(plan, alive) { view.isBetterAskedLast($0) }
+        let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
-        let gather = PageGather(rule, plan, needsData: true, host.time)
+        let gather = PageResponseCollector(rule, plan, needsData: true, host.time)
         gather.spare = order.filter { !chosen.contains($0) }
-        for (index, position) in chosen.enumerated() { ask(position, isDigest: index > 0, round, gather) }
+        for (index, position) in chosen.enumerated() { sendRead(position, isDigest: index > 0, round, gather) }
         gather.replicaFailed = { [unowned self, unowned gather] in
-            self.askAnother(isDigest: gather.hasData, isRetry: false, round, gather)
+            self.querySpare(isDigest: gather.hasData, isRetry: false, round, gather)
         }
         let speculation: (any LoopTimer)? = speculate(policy, round.request.table, level) { [unowned self] in
-            self.askAnother(isDigest: false, isRetry: true, round, gather)
+            self.querySpare(isDigest: false, isRetry: true, round, gather)
         }
         let start: UInt64 = host.time.monotonicNanoseconds
-        let end: PageEnd = await self.end(of: gather, round)
+        let end: PageOutcome = await self.end(of: gather, round)
         speculation?.cancel()
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
         if case .met = end { latencies[round.request.table, default: LatencyEstimate()].add(now &- start) }
-        for (answerer, nanoseconds) in gather.durations { scores.answered(answerer, after: nanoseconds) }
+        for (answerer, nanoseconds) in gather.durations { scores.recordLatency(answerer, after: nanoseconds) }
         try check(end, gather, level)
-        return try await settle(gather, round, policy, alive)
+        return try await resolveDigests(gather, round, policy, alive)
     }
 
     /// Some replicas could not apply a read repair, for example with a full disk. They do not count toward the level.
-    private struct RepairRefusal: Error {
+    private struct ReadRepairRejection: Error {
         let positions: UInt64
         /// Whether enough other replicas remain.
-        let isBearable: Bool
+        let hasEnoughReplicas: Bool
         /// The error for the client if too few remain.
         let failure: CoordinationFailure
     }
 
     /// Waits for the responses until the request times out. A read from the local disk has no other deadline.
-    func end(of gather: PageGather, _ round: Round) async -> PageEnd {
+    func end(of gather: PageResponseCollector, _ round: Round) async -> PageOutcome {
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
             gather.finish(.timedOut)
         }
@@ -222,7 +222,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     /// Returns the replicas to read from, best first: as many eligible ones as the consistency level needs.
-    static func choose(_ rule: AnswerRule, _ order: [Int]) -> [Int] {
+    static func choose(_ rule: ConsistencyRequirement, _ order: [Int]) -> [Int] {
         var chosen: [Int] = []
         var mask: UInt64 = 0
         for group in [rule.first] + rule.others {
@@ -248,27 +248,27 @@ package final class ReadCoordinator: @unchecked Sendable {
         return loop.schedule(after: .nanoseconds(Int64(clamping: delay)), body)
     }
 
-    private func askAnother(isDigest: Bool, isRetry: Bool, _ round: Round, _ gather: PageGather) {
-        let known: UInt64 = isRetry ? gather.answered : gather.possible
+    private func querySpare(isDigest: Bool, isRetry: Bool, _ round: Round, _ gather: PageResponseCollector) {
+        let known: UInt64 = isRetry ? gather.responded : gather.possible
         guard gather.end == nil, let position = gather.rule.takeSpare(from: &gather.spare, expected: known)
         else { return }
         if isRetry { speculationCounts[round.request.table, default: 0] += 1 }
         if isRetry, let trace = round.trace {
             trace.add("speculating read retry on \(view.messages.traceText(of: round.plan.set.node(at: position)))")
         }
-        ask(position, isDigest: isDigest, round, gather)
-        if !gather.rule.isMet(by: gather.possible) { askAnother(isDigest: true, isRetry: false, round, gather) }
+        sendRead(position, isDigest: isDigest, round, gather)
+        if !gather.rule.isMet(by: gather.possible) { querySpare(isDigest: true, isRetry: false, round, gather) }
     }
 
-    func ask(_ position: Int, isDigest: Bool, _ round: Round, _ gather: PageGather) {
-        gather.ask(position, at: host.time.monotonicNanoseconds)
+    func sendRead(_ position: Int, isDigest: Bool, _ round: Round, _ gather: PageResponseCollector) {
+        gather.markQueried(position, at: host.time.monotonicNanoseconds)
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
         let kind: String = isDigest ? "digest" : "data"
         guard target != view.local else {
             round.trace?.add("reading \(kind) locally")
-            return readHere(request, position, round, gather)
+            return readLocally(request, position, round, gather)
         }
         round.trace?.add("reading \(kind) from \(view.messages.traceText(of: target))")
         var lane: Lane = .bulk
@@ -286,20 +286,20 @@ package final class ReadCoordinator: @unchecked Sendable {
         link.end()
     }
 
-    private func readHere(_ request: PageRequest, _ position: Int, _ round: Round, _ gather: PageGather) {
+    private func readLocally(_ request: PageRequest, _ position: Int, _ round: Round, _ gather: PageResponseCollector) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = round.trace
         host.background.run("read as a replica", on: loop) {
             do {
-                gather.answer(position, try await node.page(request, trace))
+                gather.receive(position, try await node.page(request, trace))
             } catch {
                 gather.fail(position, ReplicaError.reason(error))
             }
         }
     }
 
-    private func check(_ end: PageEnd, _ gather: PageGather, _ level: Consistency) throws {
-        let received: Int = gather.rule.received(gather.answered)
+    private func check(_ end: PageOutcome, _ gather: PageResponseCollector, _ level: Consistency) throws {
+        let received: Int = gather.rule.received(gather.responded)
         switch end {
         case .met: return
         case .failed where gather.isStale:
@@ -319,8 +319,8 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     // MARK: Digest mismatches
 
-    private func settle(
-        _ gather: PageGather, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
+    private func resolveDigests(
+        _ gather: PageResponseCollector, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
         let answers: [(position: Int, page: ReadPage)] = gather.pages.sorted { $0.key < $1.key }.map {
             ($0.key, $0.value)
@@ -334,10 +334,10 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
         round.trace?.add("Digest mismatch: the replicas returned different data")
         if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
-        if round.request.leavesOutDead {
+        if round.request.omitsDeadRows {
             if let page = try await mergeParts(answers, gather.rule, round, policy, alive) { return page }
             var whole: Round = round
-            whole.request.leavesOutDead = false
+            whole.request.omitsDeadRows = false
             let known = answers.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
             return try await merge(known, gather.rule, whole, policy, alive)
         }
@@ -346,7 +346,7 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Merges the replicas' full data and repairs those that are out of date.
     func merge(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round, _ policy: ReadPolicy,
+        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round, _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
         var full: [(position: Int, page: ReadPage)] = try await readFully(answers, rule, round)
@@ -360,7 +360,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             } else {
                 // A replica has missed the truncation. Its data still counts, and it is notified.
                 unsettled[round.request.table] = span
-                if policy.repairs { tell(full, span, round) }
+                if policy.repairs { notifyOfTruncation(full, span, round) }
             }
         }
         let isReversed: Bool = round.request.command.isReversed
@@ -372,16 +372,16 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Requests full data from the replicas that sent digests.
     private func readFully(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round
+        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round
     ) async throws -> [(position: Int, page: ReadPage)] {
         let wanted: [Int] = answers.filter(\.page.isDigest).map(\.position)
         // A replica queried by speculative retry has already sent data.
         if wanted.isEmpty { return answers }
         let everybody: UInt64 = wanted.reduce(0) { $0 | 1 << UInt64($1) }
-        let all = AnswerRule([AnswerRule.Group(members: everybody, needed: wanted.count)])
-        let gather = PageGather(all, round.plan, needsData: false, host.time)
-        for position in wanted { ask(position, isDigest: false, round, gather) }
-        let end: PageEnd = await self.end(of: gather, round)
+        let all = ConsistencyRequirement([ConsistencyRequirement.Group(members: everybody, needed: wanted.count)])
+        let gather = PageResponseCollector(all, round.plan, needsData: false, host.time)
+        for position in wanted { sendRead(position, isDigest: false, round, gather) }
+        let end: PageOutcome = await self.end(of: gather, round)
         let known: Int = answers.count - wanted.count
         switch end {
         case .met: break
@@ -403,7 +403,7 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
     private func repair(
-        _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round, _ rule: AnswerRule,
+        _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round, _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
         let repairs: [[[UInt8]]]
@@ -423,10 +423,10 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func deliver(
-        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round, _ rule: AnswerRule,
+        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round, _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
-        let gather = RepairGather()
+        let gather = ReadRepairCollector()
         let span = TruncationSpan(answers.map(\.page.truncation))
         for (answer, mutations) in zip(answers, repairs) {
             let target: NodeID = round.plan.set.node(at: answer.position)
@@ -443,15 +443,15 @@ package final class ReadCoordinator: @unchecked Sendable {
             let failure = CoordinationFailure.readTimedOut(
                 round.level, received: max(0, rule.needed - 1), required: rule.needed, hasData: true)
             guard gather.refusing != 0 else { throw failure }
-            throw RepairRefusal(
-                positions: gather.refusing, isBearable: rule.shortage(alive: alive & ~gather.refusing) == nil,
+            throw ReadRepairRejection(
+                positions: gather.refusing, hasEnoughReplicas: rule.shortage(alive: alive & ~gather.refusing) == nil,
                 failure: failure)
         }
     }
 
     /// Notifies replicas that have missed a truncation, without waiting for them.
-    private func tell(_ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round) {
-        let gather = RepairGather()
+    private func notifyOfTruncation(_ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round) {
+        let gather = ReadRepairCollector()
         for answer in answers where answer.page.truncation < span.newest {
             let target: NodeID = round.plan.set.node(at: answer.position)
             send(ReadRepair(span, round.request.table.bytes), to: target, at: answer.position, round, gather)
@@ -459,7 +459,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func send(
-        _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ gather: RepairGather
+        _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ gather: ReadRepairCollector
     ) {
         gather.begin()
         guard host.time.wallSeconds <= round.repairDeadlineSeconds else { return gather.end(isDone: false) }

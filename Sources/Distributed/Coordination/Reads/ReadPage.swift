@@ -45,17 +45,17 @@ package struct PageRequest: Sendable, Hashable {
     /// The read fails if a page has more tombstones; nil for no limit.
     package var tombstoneLimit: Int?
     /// Whether dead rows are omitted from the page and enter the digest only as a sum (format 3).
-    package var leavesOutDead = false
+    package var omitsDeadRows = false
     /// The rest of a partition is skipped after this many live rows. Replicas of release 1.4 reject such a request.
     package var partitionRowLimit: Int?
     /// Additional single partitions with the same replicas, sorted and after that of `command` (format 13).
     package var further: [ReadCommand] = []
 
-    package static let standardByteLimit = 1 << 20
+    package static let defaultByteLimit = 1 << 20
 
     package init(
         table: UUID, command: ReadCommand, nowSeconds: Int64, graceStart: Int64, rowLimit: Int,
-        byteLimit: Int = PageRequest.standardByteLimit, isDigest: Bool = false, tombstoneLimit: Int? = nil
+        byteLimit: Int = PageRequest.defaultByteLimit, isDigest: Bool = false, tombstoneLimit: Int? = nil
     ) {
         self.table = table
         self.command = command
@@ -91,10 +91,10 @@ package struct ReadPage: Sendable, Hashable {
     package var isDigest: Bool
     /// The last truncation of the table that the replica had finished before it read; 0 for none.
     package var truncation: Int64 = 0
-    package var leftOut = LeftOut()
+    package var omitted = OmittedRows()
 
     /// A summary of the dead rows that were omitted from a page.
-    package struct LeftOut: Sendable, Hashable {
+    package struct OmittedRows: Sendable, Hashable {
         /// The tombstones that were read individually; 0 only if nothing was omitted.
         package var tombstoneCount = 0
         /// Clustering bounds that split a partition's omitted rows into parts of similar size, in the direction of the
@@ -115,7 +115,7 @@ package struct ReadPage: Sendable, Hashable {
     }
 
     /// Whether the page contains all of its rows, dead or alive.
-    package var isWhole: Bool { !isDigest && leftOut.tombstoneCount == 0 }
+    package var isWhole: Bool { !isDigest && omitted.tombstoneCount == 0 }
 
     /// The same page as a digest response.
     package var withoutData: ReadPage {
@@ -126,7 +126,7 @@ package struct ReadPage: Sendable, Hashable {
     }
 
     package func write(to writer: inout ByteWriter) {
-        let leavesOut: Bool = leftOut != LeftOut()
+        let leavesOut: Bool = omitted != OmittedRows()
         writer.write(
             UInt8(covered == nil ? 1 : 0) | UInt8(isDigest ? 2 : 0) | UInt8(truncation == 0 ? 0 : 4)
                 | UInt8(leavesOut ? 8 : 0))
@@ -136,9 +136,9 @@ package struct ReadPage: Sendable, Hashable {
         writer.write(digest.high)
         if truncation != 0 { writer.write(truncation) }
         if leavesOut {
-            writer.write(UInt32(clamping: leftOut.tombstoneCount))
-            writer.write(UInt16(clamping: leftOut.edges.count))
-            for edge in leftOut.edges {
+            writer.write(UInt32(clamping: omitted.tombstoneCount))
+            writer.write(UInt16(clamping: omitted.edges.count))
+            for edge in omitted.edges {
                 writer.write(UInt32(clamping: edge.count))
                 writer.write(edge)
             }
@@ -150,7 +150,7 @@ package struct ReadPage: Sendable, Hashable {
     /// Whether an encoded page has the given digest, and matches `isWhole` in covering the whole request.
     static func page(_ bytes: RawSpan, has digest: RowDigest, isWhole: Bool) -> Bool {
         guard bytes.byteCount >= digestOffset + 16, self.isWhole(bytes) == isWhole else { return false }
-        return digest.isSaid(by: bytes.extracting(digestOffset..<(digestOffset + 16)))
+        return digest.isEncoded(by: bytes.extracting(digestOffset..<(digestOffset + 16)))
     }
 
     static var digestOffset: Int { 9 }
@@ -168,9 +168,9 @@ package struct ReadPage: Sendable, Hashable {
         self.digest = PageDigest(low: low, high: try reader.readUInt64())
         self.truncation = flags & 4 == 0 ? 0 : try reader.readInt64()
         if flags & 8 != 0 {
-            leftOut.tombstoneCount = Int(try reader.readUInt32())
+            omitted.tombstoneCount = Int(try reader.readUInt32())
             for _ in 0..<Int(try reader.readUInt16()) {
-                leftOut.edges.append(try reader.readArray(Int(try reader.readUInt32())))
+                omitted.edges.append(try reader.readArray(Int(try reader.readUInt32())))
             }
         }
         self.covered = flags & 1 == 0 ? try ReadMark(from: &reader) : nil

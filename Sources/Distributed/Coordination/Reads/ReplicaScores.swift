@@ -13,20 +13,20 @@ package struct ReplicaScores: Sendable {
     package init() {}
 
     /// Records the latency of a response.
-    package mutating func answered(_ node: NodeID, after nanoseconds: UInt64) {
+    package mutating func recordLatency(_ node: NodeID, after nanoseconds: UInt64) {
         let taken = Int64(clamping: nanoseconds)
-        let (index, isKnown): (Int, Bool) = place(of: node)
+        let (index, isKnown): (Int, Bool) = search(of: node)
         guard isKnown else { return averages.insert((node, taken), at: index) }
         averages[index].nanoseconds += (taken - averages[index].nanoseconds) / ReplicaScores.weight
     }
 
     /// Returns a replica's average latency in nanoseconds, or 0 if it has no samples.
     package func average(_ node: NodeID) -> Int64 {
-        let (index, isKnown): (Int, Bool) = place(of: node)
+        let (index, isKnown): (Int, Bool) = search(of: node)
         return isKnown ? averages[index].nanoseconds : 0
     }
 
-    private func place(of node: NodeID) -> (index: Int, isKnown: Bool) {
+    private func search(of node: NodeID) -> (index: Int, isKnown: Bool) {
         var (low, high): (Int, Int) = (0, averages.count)
         while low < high {
             let middle: Int = (low &+ high) >> 1
@@ -39,7 +39,7 @@ package struct ReplicaScores: Sendable {
     /// Returns the positions in `alive` in read order: this node, the local datacenter, remote datacenters, and then
     /// the nodes for which `last` is true. Each group is sorted by latency.
     package func order(_ plan: ReplicaPlan, _ alive: UInt64, last: (NodeID) -> Bool = { _ in false }) -> [Int] {
-        let count: Int = min(plan.set.count, AnswerRule.maximumReplicaCount)
+        let count: Int = min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         let positions: [Int] = (0..<count).filter { alive & 1 << UInt64($0) != 0 }
         func key(_ position: Int) -> (Int, Int64, Int) {
             if position == plan.localPosition { return (0, 0, position) }

@@ -30,7 +30,7 @@ public struct RowDigest: Hashable, Sendable {
 
     /// Whether `bytes` encode this digest.
     @inline(__always)
-    func isSaid(by bytes: RawSpan) -> Bool { bytes.byteCount == 16 && RowDigest(bytes) == self }
+    func isEncoded(by bytes: RawSpan) -> Bool { bytes.byteCount == 16 && RowDigest(bytes) == self }
 
     /// The selected columns and the times that a digest is computed with.
     public struct Frame: Sendable {
@@ -57,7 +57,7 @@ public struct RowDigest: Hashable, Sendable {
         _ row: RawSpan?, shadow: Deletion, _ frame: Frame, scratch: inout ByteWriter
     ) throws(DecodingError) {
         #if PLANTS
-        let columns: [UInt16] = Plant.isOn(.digestOmitsCells) ? [] : frame.columns
+        let columns: [UInt16] = InjectedBug.isEnabled(.digestOmitsCells) ? [] : frame.columns
         let frame: Frame = Frame(columns: columns, nowSeconds: frame.nowSeconds, graceStart: frame.graceStart)
         #endif
         scratch.removeAll(keepingAtMost: 64 << 10)
@@ -87,7 +87,7 @@ public struct RowDigest: Hashable, Sendable {
         _ bytes: UnsafeRawBufferPointer, _ frame: Frame, to scratch: inout ByteWriter
     ) -> Int64? {
         guard var row = UniformRow(bytes), row.hasMarker else { return nil }
-        var room: ReservedRoom = scratch.room(for: 18 &+ bytes.count &+ 15 &* frame.columns.count)
+        var room: ReservedBytes = scratch.room(for: 18 &+ bytes.count &+ 15 &* frame.columns.count)
         room.put(UInt8(0xFE))
         room.put(row.timestamp)
         room.put(Int64.max)
@@ -191,7 +191,7 @@ public enum RowRequest {
         table: UUID, token: Token, key: RawSpan, clustering: RawSpan, _ frame: RowDigest.Frame,
         to writer: inout ByteWriter
     ) {
-        var room: ReservedRoom = writer.room(for: 48 + key.byteCount + clustering.byteCount + 2 * frame.columns.count)
+        var room: ReservedBytes = writer.room(for: 48 + key.byteCount + clustering.byteCount + 2 * frame.columns.count)
         room.put(table.high)
         room.put(table.low)
         room.put(token.value)

@@ -4,7 +4,7 @@ import Environment
 public import Primitives
 
 /// How the replicas' versions of a row, or of a page of one partition, compare.
-public enum RowReadEnd: Sendable, Equatable {
+public enum RowReadOutcome: Sendable, Equatable {
     /// Enough replicas have the same data to meet the consistency level.
     case agreed
     /// The replicas differ, or one of them failed. The read must be repeated on the general path.
@@ -15,7 +15,7 @@ public enum RowReadEnd: Sendable, Equatable {
 
 /// Receives the outcome of a `RowRead`. Called once, on the loop of the read.
 public protocol RowReadObserver: AnyObject {
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd)
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome)
 }
 
 /// A fast-path read of a row or a page. The data comes from this node or one replica; other replicas send digests.
@@ -23,7 +23,7 @@ public protocol RowReadObserver: AnyObject {
 /// Owned and reused by a `RowReads`. Confined to its loop.
 public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private unowned let reads: RowReads
-    var place = 0
+    var poolIndex = 0
     /// The observer's identifier for this read.
     public internal(set) var tag: UInt64 = 0
     /// The response to send to the client if the replicas agree.
@@ -31,11 +31,11 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// The client's request, kept for a fallback to the general path.
     public var request = ByteWriter(capacity: 256)
     /// The encoded request to the replicas.
-    var question = ByteWriter(capacity: 256)
+    var replicaRequest = ByteWriter(capacity: 256)
     var observer: (any RowReadObserver)?
     var plan: ReplicaPlan?
     /// The replicas whose responses count, and how many are needed.
-    var group = AnswerRule.Group(members: 0, needed: 0)
+    var group = ConsistencyRequirement.Group(members: 0, needed: 0)
     var digest = RowDigest(low: 0, high: 0)
     /// For a page, whether it covers the whole request; nil for a row.
     var isPageWhole: Bool?
@@ -68,19 +68,19 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }
-        reads.answered(self, at: position, by: node, isSame: isFetched ? take(body, position) : isSame(body))
+        reads.handleResponse(self, at: position, by: node, isSame: isFetched ? receiveFetched(body, position) : isSame(body))
     }
 
     private func isSame(_ body: RawSpan) -> Bool {
-        guard let isPageWhole else { return digest.isSaid(by: body) }
+        guard let isPageWhole else { return digest.isEncoded(by: body) }
         #if PLANTS
-        if Plant.isOn(.believeAnyPage) { return true }
+        if InjectedBug.isEnabled(.believeAnyPage) { return true }
         #endif
         return ReadPage.page(body, has: digest, isWhole: isPageWhole)
     }
 
     private var hasData: Bool { !isFetched || !fetched.isEmpty }
-    private var timeOut: RowReadEnd { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
+    private var timeOut: RowReadOutcome { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
     /// Counts a replica that agrees. Returns true once the consistency level is met.
@@ -90,7 +90,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     /// Called when the data that this node read has become durable, or has failed to.
-    public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         guard let position = position(tag) else { return }
         switch end {
         case .durable: if agree(position) { reads.end(self, .agreed) }
@@ -110,28 +110,28 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
 extension RowRead {
     /// Marks the request as a data or digest request. The first replica is asked for data, and so is a speculative one
     /// if no data has arrived.
-    func address(_ position: Int, isLate: Bool) {
+    func setRequestKind(_ position: Int, isLate: Bool) {
         if asked == 0 { askedForData = 0 }
         let wantsData: Bool = askedForData == 0 || isLate && !hasData
         if wantsData { askedForData |= 1 &<< UInt64(truncatingIfNeeded: position) }
         if isPageWhole == nil {
-            question.overwrite(wantsData ? RowRequest.wantsRow : 0, at: question.count - 1)
+            replicaRequest.overwrite(wantsData ? RowRequest.wantsRow : 0, at: replicaRequest.count - 1)
         } else {
-            PageRequest.overwrite(isDigest: !wantsData, in: &question)
+            PageRequest.overwrite(isDigest: !wantsData, in: &replicaRequest)
         }
     }
 
     /// Returns whether a response matches the earlier ones. A response that lacks requested data does not.
-    private func take(_ body: RawSpan, _ position: Int) -> Bool {
+    private func receiveFetched(_ body: RawSpan, _ position: Int) -> Bool {
         let start: Int = isPageWhole == nil ? 0 : ReadPage.digestOffset
         guard body.byteCount >= start + 16 else { return false }
         if agreed == 0 {
             digest = RowDigest(body.extracting(start..<(start + 16)))
             if isPageWhole != nil { isPageWhole = ReadPage.isWhole(body) }
         }
-        var isAgreed: Bool = isPageWhole == nil ? digest.isSaid(by: body.extracting(0..<16)) : isSame(body)
+        var isAgreed: Bool = isPageWhole == nil ? digest.isEncoded(by: body.extracting(0..<16)) : isSame(body)
         #if PLANTS
-        if Plant.isOn(.believeFetchedRow) { isAgreed = true }
+        if InjectedBug.isEnabled(.believeFetchedRow) { isAgreed = true }
         #endif
         guard isAgreed else { return false }
         guard askedForData >> UInt64(position) & 1 != 0, !hasData else { return true }
@@ -143,7 +143,7 @@ extension RowRead {
     package var fetchedRow:
         (key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer?)
     {
-        let (keys, answer) = (RowRequest.keys(of: question.unsafeBytes), fetched.unsafeBytes)
+        let (keys, answer) = (RowRequest.keys(of: replicaRequest.unsafeBytes), fetched.unsafeBytes)
         return (keys.key, keys.clustering, answer[16] == 0 ? nil : UnsafeRawBufferPointer(rebasing: answer[17...]))
     }
 

@@ -31,7 +31,7 @@ public final class RowReads: @unchecked Sendable {
     private var isTrimming = false
 
     /// The interval between checks for reads that need a speculative retry.
-    private static let sweep: Duration = .milliseconds(2)
+    private static let sweepInterval: Duration = .milliseconds(2)
     /// The interval at which the pool shrinks after a burst.
     private static let trimInterval: Duration = .seconds(1)
     /// The limit on in-flight reads. Further reads use the general path.
@@ -63,16 +63,16 @@ public final class RowReads: @unchecked Sendable {
     public func giveBack(_ read: RowRead) {
         read.reply.removeAll(keepingAtMost: RowRead.keptByteCount)
         read.request.removeAll(keepingAtMost: RowRead.keptByteCount)
-        read.question.removeAll(keepingAtMost: RowRead.keptByteCount)
+        read.replicaRequest.removeAll(keepingAtMost: RowRead.keptByteCount)
         read.fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
-        pool.giveBack(read)
+        pool.release(read)
     }
 
     /// The parameters of a read.
     public struct Question {
         public let table: UUID
         public let token: Token
-        public let group: AnswerRule.Group
+        public let group: ConsistencyRequirement.Group
         public let speculation: SpeculativeRetry
         public let slot: Int
         public let timeoutMilliseconds: UInt32
@@ -80,7 +80,7 @@ public final class RowReads: @unchecked Sendable {
         /// - Parameter slot: a small integer that identifies the table.
         @inlinable
         public init(
-            table: UUID, token: Token, group: AnswerRule.Group, speculation: SpeculativeRetry,
+            table: UUID, token: Token, group: ConsistencyRequirement.Group, speculation: SpeculativeRetry,
             slot: Int, timeoutMilliseconds: UInt32
         ) {
             self.slot = slot
@@ -110,7 +110,7 @@ public final class RowReads: @unchecked Sendable {
             read.digest = try RowDigest(nil, shadow: shadow, frame, scratch: &scratch)
         }
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.question)
+            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.replicaRequest)
         read.isPageWhole = nil
         compare(read, question, plan, position, alive, observer, tag)
     }
@@ -123,7 +123,7 @@ public final class RowReads: @unchecked Sendable {
         position: LogPosition,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
-        request.write(to: &read.question)
+        request.write(to: &read.replicaRequest)
         read.digest = RowDigest(low: page.digest.low, high: page.digest.high)
         read.isPageWhole = page.covered == nil
         compare(read, question, plan, position, alive, observer, tag)
@@ -136,11 +136,11 @@ public final class RowReads: @unchecked Sendable {
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.question)
-        read.question.write(RowRequest.wantsRow)
+            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.replicaRequest)
+        read.replicaRequest.write(RowRequest.wantsRow)
         read.isPageWhole = nil
         start(read, plan, question.group, observer, tag)
-        ask(read, question, plan, count: question.group.needed, alive)
+        query(read, question, plan, count: question.group.needed, alive)
     }
 
     /// Requests a page of one partition from the best replica, and digests from others.
@@ -149,10 +149,10 @@ public final class RowReads: @unchecked Sendable {
         observer: any RowReadObserver,
         tag: UInt64
     ) {
-        request.write(to: &read.question)
+        request.write(to: &read.replicaRequest)
         read.isPageWhole = true
         start(read, plan, question.group, observer, tag)
-        ask(read, question, plan, count: question.group.needed, alive)
+        query(read, question, plan, count: question.group.needed, alive)
     }
 
     @inline(__always)
@@ -162,12 +162,12 @@ public final class RowReads: @unchecked Sendable {
     ) {
         start(read, plan, question.group, observer, tag)
         if !awaitsLog(read, position, at: plan.localPosition) { read.agreed = read.asked }
-        ask(read, question, plan, count: question.group.needed &- 1, alive)
+        query(read, question, plan, count: question.group.needed &- 1, alive)
     }
 
     /// Queries the best `count` peers.
     @inline(__always)
-    private func ask(_ read: RowRead, _ question: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
+    private func query(_ read: RowRead, _ question: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
         loop.mustBeCurrent()
         read.table = question.table
         read.kind = 2 &* question.slot &+ (read.isPageWhole == nil ? 0 : 1)
@@ -175,8 +175,8 @@ public final class RowReads: @unchecked Sendable {
         read.speculation = question.speculation
         if case .never = question.speculation {} else { read.speculatesAt = 0 }
         var missing: Int = count
-        while missing > 0, read.isActive, let next = best(read, plan, alive, now: read.startedNanoseconds) {
-            ask(read, plan, next, question.timeoutMilliseconds, isLate: false)
+        while missing > 0, read.isActive, let next = bestReplica(read, plan, alive, now: read.startedNanoseconds) {
+            query(read, plan, next, question.timeoutMilliseconds, isLate: false)
             missing &-= 1
         }
         if !isSweeping, read.isActive, read.speculatesAt == 0 { startSweep() }
@@ -188,14 +188,14 @@ public final class RowReads: @unchecked Sendable {
     public func wait(
         _ read: RowRead, for position: LogPosition, _ plan: ReplicaPlan, observer: any RowReadObserver, tag: UInt64
     ) {
-        start(read, plan, AnswerRule.Group(members: plan.localBit, needed: 1), observer, tag)
+        start(read, plan, ConsistencyRequirement.Group(members: plan.localBit, needed: 1), observer, tag)
         if awaitsLog(read, position, at: plan.localPosition) { return }
         // The observer must not be notified during this call.
         endLater(read, .agreed)
     }
 
     private func start(
-        _ read: RowRead, _ plan: ReplicaPlan, _ group: AnswerRule.Group, _ observer: any RowReadObserver, _ tag: UInt64
+        _ read: RowRead, _ plan: ReplicaPlan, _ group: ConsistencyRequirement.Group, _ observer: any RowReadObserver, _ tag: UInt64
     ) {
         // A pooled read keeps its last plan, which the next read usually needs too.
         if read.plan !== plan { read.plan = plan }
@@ -219,17 +219,17 @@ public final class RowReads: @unchecked Sendable {
 
     /// Returns the replica to query next. Reads that arrived together share the choice, as no scores change in between.
     @inline(__always)
-    private func best(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
+    private func bestReplica(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
         let candidates: UInt64 = alive & read.group.members & ~read.asked
         if plan.choice.nanoseconds != now || plan.choice.candidates != candidates {
-            plan.choice = (now, candidates, best(of: candidates, plan))
+            plan.choice = (now, candidates, bestReplica(of: candidates, plan))
         }
         return plan.choice.position
     }
 
     /// Returns the fastest replica, preferring the local datacenter. Unresponsive replicas come last.
     @inline(never)
-    private func best(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
+    private func bestReplica(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
         var best: Int?
         var bestKey: (Int, Int64) = (.max, .max)
         var candidates: UInt64 = positions
@@ -237,7 +237,7 @@ public final class RowReads: @unchecked Sendable {
             let position: Int = candidates.trailingZeroBitCount
             candidates &= candidates &- 1
             let node: NodeID = plan.set.node(at: position)
-            let distance: Int = view.isBetterAskedLast(node) ? 2 : plan.set.isLocal[position] ? 0 : 1
+            let distance: Int = view.isLastResort(node) ? 2 : plan.set.isLocal[position] ? 0 : 1
             let key: (Int, Int64) = (distance, scores.average(node))
             if key < bestKey {
                 bestKey = key
@@ -247,9 +247,9 @@ public final class RowReads: @unchecked Sendable {
         return best
     }
 
-    private func ask(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool)
+    private func query(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool)
     {
-        if read.isFetched { read.address(position, isLate: isLate) }
+        if read.isFetched { read.setRequestKind(position, isLate: isLate) }
         read.asked |= 1 << UInt64(position)
         let link: PeerLink = plan.link(at: position, of: view.messages)
         let outcome: SendOutcome = link.begin(
@@ -259,11 +259,11 @@ public final class RowReads: @unchecked Sendable {
             // The observer must not be notified during this call.
             return endLater(read, .unsettled)
         }
-        read.question.withUnsafeBytes { link.output.write($0) }
+        read.replicaRequest.withUnsafeBytes { link.output.write($0) }
         link.end()
     }
 
-    private func endLater(_ read: RowRead, _ outcome: RowReadEnd) {
+    private func endLater(_ read: RowRead, _ outcome: RowReadOutcome) {
         let generation: UInt64 = read.generation
         let box = ReadBox(read: read)
         loop.execute { [self] in
@@ -276,13 +276,13 @@ public final class RowReads: @unchecked Sendable {
         let read: RowRead
     }
 
-    func answered(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
-        scores.answered(node, after: view.messages.now &- read.startedNanoseconds)
+    func handleResponse(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
+        scores.recordLatency(node, after: view.messages.now &- read.startedNanoseconds)
         guard isSame else { return end(read, .unsettled) }
         if read.agree(position) { end(read, .agreed) }
     }
 
-    func end(_ read: RowRead, _ end: RowReadEnd) {
+    func end(_ read: RowRead, _ end: RowReadOutcome) {
         guard read.isActive else { return }
         read.isActive = false
         // Record the latency only if peers were queried and responded.
@@ -300,7 +300,7 @@ public final class RowReads: @unchecked Sendable {
 
     private func startSweep() {
         isSweeping = true
-        _ = loop.schedule(after: RowReads.sweep) { [self] in
+        _ = loop.schedule(after: RowReads.sweepInterval) { [self] in
             isSweeping = false
             if self.speculate() { self.startSweep() }
         }
@@ -325,9 +325,9 @@ public final class RowReads: @unchecked Sendable {
                 continue
             }
             read.speculatesAt = .max
-            if let next = best(read, plan, plan.alive(view.liveness), now: now) {
+            if let next = bestReplica(read, plan, plan.alive(view.liveness), now: now) {
                 speculationCounts[read.table, default: 0] += 1
-                ask(read, plan, next, RowReads.speculationTimeout, isLate: true)
+                query(read, plan, next, RowReads.speculationTimeout, isLate: true)
             }
         }
         return isSomeLeft

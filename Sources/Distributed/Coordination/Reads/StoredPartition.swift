@@ -28,7 +28,7 @@ package struct StoredPartition: Sendable {
     }
 
     /// Consumes a cursor. Returns false if it is blocked on the disk, and true at its end.
-    package mutating func take(_ cursor: ReadCursor) throws(StorageError) -> Bool {
+    package mutating func consume(_ cursor: ReadCursor) throws(StorageError) -> Bool {
         while true {
             switch try cursor.step() {
             case .end: return true

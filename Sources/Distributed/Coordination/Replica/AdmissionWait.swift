@@ -11,7 +11,7 @@ struct AdmissionWait {
 
     init(byteCount: Int, on replica: ReplicaShard) {
         self.byteCount = byteCount
-        self.deadline = replica.host.time.monotonicNanoseconds &+ ReplicaShard.patienceNanoseconds
+        self.deadline = replica.host.time.monotonicNanoseconds &+ ReplicaShard.admissionTimeoutNanoseconds
     }
 
     /// Returns when a write that was rejected with `error` should be attempted again.
@@ -21,7 +21,7 @@ struct AdmissionWait {
         if case .schemaBehind(let epoch) = error { return try await replica.waitForSchema(epoch) }
         guard case .storage(.overloaded) = error, replica.host.time.monotonicNanoseconds < deadline else { throw error }
         hasTurn = await withUnsafeContinuation { (waiter: UnsafeContinuation<Bool, Never>) in
-            replica.store.backpressure.waitForTurn(byteCount: byteCount, until: deadline) {
+            replica.store.backpressure.waitForAdmission(byteCount: byteCount, until: deadline) {
                 waiter.resume(returning: $0)
             }
         }

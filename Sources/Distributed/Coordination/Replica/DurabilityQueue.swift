@@ -1,7 +1,7 @@
 public import Storage
 
 /// The outcome of waiting for a write to become durable.
-public enum WriteEnd: Sendable {
+public enum DurabilityOutcome: Sendable {
     /// The write may be acknowledged.
     case durable
     case failed(StorageError)
@@ -12,7 +12,7 @@ public enum WriteEnd: Sendable {
 /// Waits until a write is as durable as the commit log's sync mode requires.
 public protocol DurabilityWaiter: AnyObject {
     /// Called with the outcome of the write that was registered with `tag`.
-    func writeEnded(_ tag: UInt64, _ end: WriteEnd)
+    func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome)
 }
 
 /// The writers and readers of one shard that wait for a commit log position to become durable, sorted by position.

@@ -54,7 +54,7 @@ package final class NodeReplica: Sendable {
         let index: Int = slices.shard(of: token)
         try await run(on: index) { [self] shard in
             if try await shard.isForFormerTable(hint) { return }
-            try shard.admission.checkBeforePassingOn(hint)
+            try shard.admission.checkBeforeForwarding(hint)
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
             if !handover.isEmpty, handover[index].hasOutlivedItsChange(hint) {
                 shard.missed?.note(hint.mutation.span.bytes)
@@ -77,7 +77,7 @@ package final class NodeReplica: Sendable {
                 shard.missed?.note(table, token)
             }
             // The partition may have moved while the hint waited.
-            if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].passOn(hint) }
+            if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].forwardToGainers(hint) }
         }
     }
 
@@ -89,22 +89,22 @@ package final class NodeReplica: Sendable {
     }
 
     /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
-    package func passOn(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
-        if !handover.isEmpty { handover[shard].passOn(mutation, madeAt: madeAt) }
+    package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
+        if !handover.isEmpty { handover[shard].forwardToGainers(mutation, madeAt: madeAt) }
     }
 
     /// Searches an index on all relevant shards.
     ///
     /// - Throws: `ReplicaError`.
-    package func places(_ request: PlaceRequest) async throws -> IndexAnswer {
+    package func searchIndex(_ request: IndexSearchRequest) async throws -> IndexResponse {
         if !request.command.isInOrder { return try await searchAllShards(request) }
-        var found: [IndexPlace] = []
+        var found: [IndexedRowKey] = []
         var command: IndexCommand = request.command
         for shard in command.partitions.shards(slices) {
             let (id, wanted): (UUID, IndexCommand) = (request.table, command)
-            let answer: IndexAnswer = try await run(on: shard) { replica in
+            let answer: IndexResponse = try await run(on: shard) { replica in
                 do throws(StorageError) {
-                    return try await replica.store.table(id)?.findPlaces(wanted) ?? .tooMany
+                    return try await replica.store.table(id)?.searchIndex(wanted) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
             guard case .places(let places, let isComplete, _) = answer else { return answer }
@@ -119,21 +119,21 @@ package final class NodeReplica: Sendable {
     }
 
     /// Searches all shards concurrently, for queries whose best matches may be on any shard.
-    private func searchAllShards(_ request: PlaceRequest) async throws -> IndexAnswer {
+    private func searchAllShards(_ request: IndexSearchRequest) async throws -> IndexResponse {
         let (id, command): (UUID, IndexCommand) = (request.table, request.command)
-        let works: [LoopWork<IndexAnswer, any Error>] = command.partitions.shards(slices).map { shard in
+        let works: [LoopWork<IndexResponse, any Error>] = command.partitions.shards(slices).map { shard in
             let replica: ReplicaShard = shards[shard]
             return LoopWork("search an index", on: replica.store.loop, of: host) {
                 do throws(StorageError) {
-                    return try await replica.store.table(id)?.findPlaces(command) ?? .tooMany
+                    return try await replica.store.table(id)?.searchIndex(command) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
         }
-        var answers: [IndexAnswer] = []
+        var answers: [IndexResponse] = []
         for work in works { answers.append(try await work.value()) }
-        let answer: IndexAnswer = IndexAnswer(joining: answers)
+        let answer: IndexResponse = IndexResponse(joining: answers)
         guard case .ranked(let places) = answer else { return answer }
-        return .ranked(RankedPlace.best(places, limit: command.placeLimit))
+        return .ranked(RankedRowKey.best(places, limit: command.placeLimit))
     }
 
     /// Reads a page from all relevant shards.

@@ -8,7 +8,7 @@ package final class PartitionLocks {
     /// A request that waits for the lock or for its timeout.
     ///
     /// `Sendable` is unchecked because it is used only on the loop of its locks.
-    private final class Turn: @unchecked Sendable {
+    private final class LockWaiter: @unchecked Sendable {
         var since: Int64 = .max
         var continuation: UnsafeContinuation<Bool, Never>?
         var timer: (any LoopTimer)?
@@ -22,7 +22,7 @@ package final class PartitionLocks {
         }
     }
 
-    private var waiting: [Token: [Turn]] = [:]
+    private var waiting: [Token: [LockWaiter]] = [:]
 
     package init() {}
 
@@ -32,7 +32,7 @@ package final class PartitionLocks {
     ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
         if enterIfFree(token) { return true }
-        let turn = Turn()
+        let turn = LockWaiter()
         turn.since = since
         return await withUnsafeContinuation { continuation in
             turn.continuation = continuation
@@ -55,7 +55,7 @@ package final class PartitionLocks {
     package func leave(_ token: Token) {
         guard var queue = waiting.removeValue(forKey: token) else { return }
         while !queue.isEmpty {
-            let next: Turn = queue.removeFirst()
+            let next: LockWaiter = queue.removeFirst()
             guard next.continuation != nil else { continue }
             waiting[token] = queue
             next.end(true)

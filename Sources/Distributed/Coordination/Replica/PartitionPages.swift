@@ -16,7 +16,7 @@ final class PartitionPages: @unchecked Sendable {
         let writer: PageWriter
         let cursor: ReadCursor
         let truncation: Int64
-        let reply: ReplyPlace
+        let reply: ReplyAddress
     }
 
     private let messages: ShardMessages
@@ -25,9 +25,9 @@ final class PartitionPages: @unchecked Sendable {
     private let batch = RowBatch()
     /// The writer of the last synchronous response, kept for reuse.
     private var spare: PageWriter?
-    private var answer = ByteWriter(capacity: 256)
+    private var responseBuffer = ByteWriter(capacity: 256)
     /// The arrival time of the current batch of requests, and the cursor steps that it has used.
-    private var turn: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
+    private var currentBatch: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
 
     init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
         self.messages = messages
@@ -36,7 +36,7 @@ final class PartitionPages: @unchecked Sendable {
     }
 
     /// - Parameter reply: may belong to any loop.
-    func read(_ request: PageRequest, _ reply: ReplyPlace) {
+    func read(_ request: PageRequest, _ reply: ReplyAddress) {
         guard let table = replica.store.table(request.table) else { return fail(reply, .unknownTable(request.table)) }
         // Get the stamp first, so that all rows are read after that truncation.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
@@ -45,11 +45,11 @@ final class PartitionPages: @unchecked Sendable {
             writer: spare.take() ?? PageWriter(request, batch: batch), cursor: table.cursor(request.command),
             truncation: truncation,
             reply: reply)
-        if turn.nanoseconds != messages.now { turn = (messages.now, 0) }
-        if turn.stepCount < ReadCursor.stepsInAMillisecond {
+        if currentBatch.nanoseconds != messages.now { currentBatch = (messages.now, 0) }
+        if currentBatch.stepCount < ReadCursor.stepsPerYield {
             do throws(StorageError) {
-                let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
-                turn.stepCount += reading.writer.stepCount
+                let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsPerYield)
+                currentBatch.stepCount += reading.writer.stepCount
                 if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) {
                     spare = reading.writer
                     return end(reading)
@@ -66,16 +66,16 @@ final class PartitionPages: @unchecked Sendable {
     }
 
     private func end(_ reading: Reading) {
-        reading.cursor.noteEnd(rows: reading.writer.counts.rows, tombstones: reading.writer.counts.tombstones)
+        reading.cursor.recordCompletion(rows: reading.writer.counts.rows, tombstones: reading.writer.counts.tombstones)
         if reading.writer.hasTooManyTombstones { return fail(reading.reply, .tooManyTombstones) }
         var page: ReadPage = reading.writer.page()
         page.truncation = reading.truncation
-        answer.removeAll(keepingAtMost: RowRead.keptByteCount)
-        page.write(to: &answer)
-        answer.withUnsafeBytes { messages.reply(reading.reply, $0.bytes) }
+        responseBuffer.removeAll(keepingAtMost: RowRead.keptByteCount)
+        page.write(to: &responseBuffer)
+        responseBuffer.withUnsafeBytes { messages.reply(reading.reply, $0.bytes) }
     }
 
-    private func fail(_ reply: ReplyPlace, _ error: ReplicaError) {
+    private func fail(_ reply: ReplyAddress, _ error: ReplicaError) {
         messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
     }
 }

@@ -44,7 +44,7 @@ extension ReplicaError {
         case ReplicaError.unknownTable, ReplicaError.staleSchema: .incompatibleSchema
         case ReplicaError.schemaBehind, ReplicaError.lateChange: .timedOut
         case ReplicaError.tooManyTombstones: .tooManyTombstones
-        case ReplicaError.otherPlacement: .otherPlacement
+        case ReplicaError.otherPlacement: .placementMismatch
         default: .unknown
         }
     }
@@ -149,7 +149,7 @@ public final class ReplicaShard: @unchecked Sendable {
         require(unboundStages.contains(.feed), "the feed stage is supported, and bound only once")
         unboundStages.remove(.feed)
         self.changes = changes
-        move(.feed, from: &stagedTables.feed, to: changes.take(schema))
+        move(.feed, from: &stagedTables.feed, to: changes.configure(schema))
     }
 
     /// Starts the views stage. Called once, on the loop.
@@ -157,7 +157,7 @@ public final class ReplicaShard: @unchecked Sendable {
         require(unboundStages.contains(.views), "the views stage is supported, and bound only once")
         unboundStages.remove(.views)
         self.views = views
-        move(.views, from: &stagedTables.views, to: views.take(schema))
+        move(.views, from: &stagedTables.views, to: views.configure(schema))
     }
 
     /// Makes further writes to tables with the views stage fail. Called on the loop.
@@ -165,8 +165,8 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// Computes the write stages of all tables, for a schema whose tables storage already has. Called on the loop.
     package func updateWriteStages(for schema: Schema) {
-        if let tables = views?.take(schema) { move(.views, from: &stagedTables.views, to: tables) }
-        if let tables = changes?.take(schema) { move(.feed, from: &stagedTables.feed, to: tables) }
+        if let tables = views?.configure(schema) { move(.views, from: &stagedTables.views, to: tables) }
+        if let tables = changes?.configure(schema) { move(.feed, from: &stagedTables.feed, to: tables) }
     }
 
     private func move(_ stage: WriteStages, from current: inout [UUID], to tables: [UUID]) {
@@ -178,7 +178,7 @@ public final class ReplicaShard: @unchecked Sendable {
     // MARK: Writes
 
     /// How long a write waits for memtable and commit log space before it fails.
-    package static var patienceNanoseconds: UInt64 { 2_000_000_000 }
+    package static var admissionTimeoutNanoseconds: UInt64 { 2_000_000_000 }
 
     /// Notifies `waiter` once the write at `position` may be acknowledged or shown to a reader. Returns false, without
     /// a notification, if it already may. If the commit log has already failed, the waiter is notified only at its
@@ -212,8 +212,8 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     /// Waits until the write at `position` is durable, fails or times out.
-    package func end(of position: LogPosition, isCounter: Bool = false, timeoutMilliseconds: UInt32 = 0) async
-        -> WriteEnd
+    package func waitForOutcome(of position: LogPosition, isCounter: Bool = false, timeoutMilliseconds: UInt32 = 0) async
+        -> DurabilityOutcome
     {
         if store.log.acknowledgeable >= position { return .durable }
         if let failure = store.log.failure { return .failed(failure) }
@@ -255,7 +255,7 @@ public final class ReplicaShard: @unchecked Sendable {
             guard let rest else { return noteApplied(ticket, to: id) }
             mutation = rest
         }
-        let position: LogPosition = try await applyWithPatience(mutation, to: table, ticket)
+        let position: LogPosition = try await applyWhenAdmitted(mutation, to: table, ticket)
         noteApplied(ticket, to: id)
         trace?.addWrite(to: table)
         do throws(StorageError) {
@@ -287,7 +287,7 @@ public final class ReplicaShard: @unchecked Sendable {
     /// The mutation is checked, and the stages are read, again after each wait.
     ///
     /// - Throws: `.storage(.overloaded)` or `.schemaBehind` on timeout, and whatever admission or a stage throws.
-    package func applyWithPatience(
+    package func applyWhenAdmitted(
         _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket
     ) async throws(ReplicaError) -> LogPosition {
         var wait: AdmissionWait = AdmissionWait(byteCount: mutation.count, on: self)
@@ -329,7 +329,7 @@ public final class ReplicaShard: @unchecked Sendable {
         return nil
     }
 
-    /// Passes a mutation from the last stage to storage. It waits and throws as `applyWithPatience` does.
+    /// Passes a mutation from the last stage to storage. It waits and throws as `applyWhenAdmitted` does.
     ///
     /// - Parameter derived: returns the view updates to write in the same commit log record; called on each attempt.
     package func applyToStorage(
@@ -355,7 +355,7 @@ public final class ReplicaShard: @unchecked Sendable {
 
     package func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
         guard epoch > admission.schemaEpoch else { return }
-        let limit: Duration = .nanoseconds(ReplicaShard.patienceNanoseconds)
+        let limit: Duration = .nanoseconds(ReplicaShard.admissionTimeoutNanoseconds)
         guard await schema.wait(for: epoch, within: limit, on: store.loop) else { throw .schemaBehind(epoch) }
     }
 
@@ -385,7 +385,7 @@ public final class ReplicaShard: @unchecked Sendable {
     /// Hot: once per write.
     ///
     /// - Returns: Its position in the commit log, which must be durable before it is acknowledged. Nil, with nothing
-    ///   applied, if the table has the views stage; the write then needs `applyWithPatience`.
+    ///   applied, if the table has the views stage; the write then needs `applyWhenAdmitted`.
     /// - Throws: if `WriteAdmission`, the feed or storage rejects the mutation, in which case nothing was applied.
     public func writeImmediately(
         _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
@@ -446,7 +446,7 @@ public final class ReplicaShard: @unchecked Sendable {
             let before = page.counts
             try await page.fill(from: cursor)
             trace?.addMerge(of: cursor, memtableCount: memtableCount)
-            cursor.noteEnd(
+            cursor.recordCompletion(
                 rows: page.counts.rows - before.rows, tombstones: page.counts.tombstones - before.tombstones)
             try await waitUntilDurable(cursor.lastPosition)
         } catch { throw .storage(error) }
@@ -454,6 +454,6 @@ public final class ReplicaShard: @unchecked Sendable {
 }
 
 /// Lets `async` code wait for a write.
-private final class AwaitedWrite: Awaited<WriteEnd>, DurabilityWaiter, @unchecked Sendable {
-    func writeEnded(_ tag: UInt64, _ end: WriteEnd) { finish(end) }
+private final class AwaitedWrite: Awaited<DurabilityOutcome>, DurabilityWaiter, @unchecked Sendable {
+    func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) { finish(end) }
 }

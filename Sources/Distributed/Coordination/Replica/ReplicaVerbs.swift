@@ -26,7 +26,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let relay: MutationRelay
     private let pages: PartitionPages
     /// Responses that wait for the commit log, indexed by tag.
-    private var waiting: ContiguousArray<(reply: ReplyPlace, position: LogPosition)?> = []
+    private var waiting: ContiguousArray<(reply: ReplyAddress, position: LogPosition)?> = []
     private var free: ContiguousArray<Int> = []
 
     private init(_ index: Int, _ messages: ShardMessages, _ node: NodeReplica, _ host: Host) {
@@ -51,7 +51,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         return all
     }
 
-    public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
+    public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         switch verb {
         case .mutation, .checkedMutation: write(verb, body, sender, reply)
         case .readRepair: repair(body, reply)
@@ -72,7 +72,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     // MARK: Writes
 
-    private func write(_ verb: Verb, _ whole: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+    private func write(_ verb: Verb, _ whole: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
         let body: RawSpan = whole.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
         guard let ticket = verb == .mutation ? WriteTicket(.client) : WriteTicket(whole), let id = UUID(body),
             let token = Token(ofMutation: body)
@@ -80,7 +80,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "The mutation is truncated")
         }
         #if PLANTS
-        let shard: Int = Plant.isOn(.writeOnAnyShard) ? index : node.slices.shard(of: token)
+        let shard: Int = InjectedBug.isEnabled(.writeOnAnyShard) ? index : node.slices.shard(of: token)
         #else
         let shard: Int = node.slices.shard(of: token)
         #endif
@@ -105,7 +105,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 waiting[tag] = (reply, position)
             }
         } catch {
-            guard error.isTemporary else { return refuse(reply, error) }
+            guard error.isTemporary else { return reject(reply, error) }
             writeLater([UInt8](copying: body), ticket, sender, reply)
         }
     }
@@ -113,22 +113,22 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     /// Relays a mutation to other replicas in this datacenter, and applies it locally.
     ///
     /// - Parameter verb: the verb of the enclosed message.
-    private func forward(_ verb: Verb, _ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+    private func forward(_ verb: Verb, _ body: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
         do throws(DecodingError) {
             let offset: Int = try ForwardedMutation.validate(body)
             let mutation: RawSpan = body.extracting(offset..<body.byteCount)
-            try relay.pass(verb, body, mutation, reply)
+            try relay.forward(verb, body, mutation, reply)
             write(verb, mutation, sender, reply)
         } catch {
             messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
     }
 
-    private func acknowledge(_ reply: ReplyPlace) {
+    private func acknowledge(_ reply: ReplyAddress) {
         messages.reply(reply, RawSpan())
     }
 
-    public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         let place = Int(truncatingIfNeeded: tag)
         guard place < waiting.count, let (reply, position) = waiting[place] else { return }
         if case .timedOut = end, replica.host.time.monotonicNanoseconds < reply.deadlineNanoseconds {
@@ -140,7 +140,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         free.append(place)
         switch end {
         case .durable: acknowledge(reply)
-        case .failed(let failure): refuse(reply, .storage(failure))
+        case .failed(let failure): reject(reply, .storage(failure))
         case .timedOut:
             messages.fail(
                 reply, code: ReplicaFailure.timedOut.rawValue, reason: "The commit log did not accept the write in time"
@@ -149,7 +149,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     }
 
     @inline(never)
-    private func refuse(_ reply: ReplyPlace, _ error: ReplicaError) {
+    private func reject(_ reply: ReplyAddress, _ error: ReplicaError) {
         switch error {
         case .truncated(let stamp):
             var writer = ByteWriter(capacity: 8)
@@ -165,7 +165,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     /// The asynchronous path, for when there is no space, the table is unknown, a trace has to follow the write to
     /// another shard, or a replayed batch may need a read (`LateMutation`).
     @inline(never)
-    private func writeLater(_ bytes: [UInt8], _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyPlace) {
+    private func writeLater(_ bytes: [UInt8], _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyAddress) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = messages.trace(of: reply)
         // The message header carries only the placement epoch, so record the sender's schema epoch here.
@@ -175,14 +175,14 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 try await node.apply(bytes, ticket, trace)
                 acknowledge(reply)
             } catch let error as ReplicaError {
-                refuse(reply, error)
+                reject(reply, error)
             } catch {
                 fail(reply, error)
             }
         }
     }
 
-    private func repair(_ body: RawSpan, _ reply: ReplyPlace) {
+    private func repair(_ body: RawSpan, _ reply: ReplyAddress) {
         let repair: ReadRepair
         do throws(DecodingError) {
             repair = try ReadRepair(decoding: body)
@@ -201,16 +201,16 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    private func fail(_ reply: ReplyPlace, _ error: any Error) {
+    private func fail(_ reply: ReplyAddress, _ error: any Error) {
         messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
     }
 
     // MARK: Reads
 
-    private func search(_ body: RawSpan, _ reply: ReplyPlace) {
-        let request: PlaceRequest
+    private func search(_ body: RawSpan, _ reply: ReplyAddress) {
+        let request: IndexSearchRequest
         do throws(DecodingError) {
-            var decoded: PlaceRequest = try PlaceRequest(decoding: body)
+            var decoded: IndexSearchRequest = try IndexSearchRequest(decoding: body)
             decoded.command.deadlineNanoseconds = reply.deadlineNanoseconds
             request = decoded
         } catch {
@@ -219,9 +219,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let node: NodeReplica = self.node
         host.background.run("search an index", on: replica.store.loop) { [self] in
             do {
-                let answer: IndexAnswer = try await node.places(request)
+                let answer: IndexResponse = try await node.searchIndex(request)
                 guard let link = messages.beginReply(reply) else { return }
-                PlaceRequest.write(answer, to: &link.output)
+                IndexSearchRequest.write(answer, to: &link.output)
                 link.end()
             } catch {
                 fail(reply, error)
@@ -229,7 +229,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+    private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
         // A traced request stays on the connection's loop, which owns its trace.
         let token: Token? = reply.isTraced ? nil : PageRequest.token(ofPartition: body)
         if let token, case let owner = node.slices.shard(of: token), owner != index {

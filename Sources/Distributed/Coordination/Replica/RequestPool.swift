@@ -1,7 +1,7 @@
 /// A reusable object that holds the state of a request.
 protocol PooledRequest: AnyObject {
     /// Its index in the pool while it is in use. Only the pool may use this.
-    var place: Int { get set }
+    var poolIndex: Int { get set }
 }
 
 /// A pool of reusable request objects.
@@ -28,17 +28,17 @@ struct RequestPool<Request: PooledRequest> {
     mutating func take(orMake make: () -> Request) -> Request {
         if usedCount == all.count { all.append(make()) }
         let request: Request = all[usedCount]
-        request.place = usedCount
+        request.poolIndex = usedCount
         usedCount &+= 1
         if usedCount > peakCount { peakCount = usedCount }
         return request
     }
 
-    mutating func giveBack(_ request: Request) {
-        let place: Int = request.place
+    mutating func release(_ request: Request) {
+        let place: Int = request.poolIndex
         usedCount &-= 1
         guard place != usedCount else { return }
-        all[usedCount].place = place
+        all[usedCount].poolIndex = place
         all.swapAt(place, usedCount)
     }
 

@@ -18,14 +18,14 @@ extension RequestTrace {
         } else {
             add("Executing seq scan across \(table.sstableCount) sstables for \(name)")
         }
-        addFiles([command], of: table)
+        addSSTables([command], of: table)
     }
 
     /// Traces which SSTables a local read uses, and why it skips the others.
-    package func addFiles(_ commands: [ReadCommand], of table: TableStore) {
+    package func addSSTables(_ commands: [ReadCommand], of table: TableStore) {
         let files = table.files(for: commands)
         if !files.read.isEmpty { add("Reading \(RequestTrace.list(files.read))") }
-        for absence in FileAbsence.allCases {
+        for absence in SSTableSkipReason.allCases {
             guard let names = files.skipped[absence] else { continue }
             let reason: String =
                 switch absence {

@@ -30,7 +30,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         let digest: RowDigest
         let fetched: [UInt8]
         let position: LogPosition
-        let reply: ReplyPlace
+        let reply: ReplyAddress
     }
 
     /// The failure code for a row that needs a cursor. The coordinator falls back to the general read path.
@@ -50,22 +50,22 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         return all
     }
 
-    public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
+    public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         // A request starts with a table ID and a token, like a mutation.
-        guard let token = Token(ofMutation: body) else { return refuse(reply, "The request is truncated") }
+        guard let token = Token(ofMutation: body) else { return reject(reply, "The request is truncated") }
         let shard: Int = slices.shard(of: token)
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
         respond(body, reply, mayLoad: true)
     }
 
-    private func respond(_ body: RawSpan, _ reply: ReplyPlace, mayLoad: Bool) {
+    private func respond(_ body: RawSpan, _ reply: ReplyAddress, mayLoad: Bool) {
         let outcome: Outcome = digest(body)
-        if case .notAtHand = outcome, mayLoad {
+        if case .notInMemory = outcome, mayLoad {
             load([UInt8](copying: body), reply)
         } else if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
             wait(Waiting(digest: digest, fetched: fetched.array(), position: position, reply: reply))
         } else if fetched.isEmpty {
-            answer(outcome, reply)
+            sendResponse(outcome, reply)
         } else {
             fetched.withUnsafeBytes { messages.reply(reply, $0.bytes) }
         }
@@ -75,11 +75,11 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     /// Loads the blocks of a row and tries once more, which saves the coordinator a second round trip.
     ///
     /// - Parameter request: must already have been validated.
-    private func load(_ request: [UInt8], _ reply: ReplyPlace) {
+    private func load(_ request: [UInt8], _ reply: ReplyAddress) {
         replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
             guard let id = UUID(request.span.bytes), let token = Token(ofMutation: request.span.bytes),
                 let table = replica.store.table(id)
-            else { return answer(.unknownTable, reply) }
+            else { return sendResponse(.unknownTable, reply) }
             let command: ReadCommand = request.withUnsafeBytes { bytes in
                 let keys = RowRequest.keys(of: bytes)
                 return ReadCommand(
@@ -92,7 +92,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
                 }
             } catch {
                 // The general read path reports disk errors.
-                return answer(.needsPage, reply)
+                return sendResponse(.needsPage, reply)
             }
             respond(request.span.bytes, reply, mayLoad: false)
         }
@@ -105,8 +105,8 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
 
     private func wait(_ entry: Waiting) {
         let tag: Int = free.last ?? waiting.count
-        guard replica.store.log.failure == nil else { return answer(.needsPage, entry.reply) }
-        guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else { return answer(entry) }
+        guard replica.store.log.failure == nil else { return sendResponse(.needsPage, entry.reply) }
+        guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else { return sendResponse(entry) }
         if tag == waiting.count {
             waiting.append(entry)
         } else {
@@ -115,16 +115,16 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         }
     }
 
-    public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         let place = Int(truncatingIfNeeded: tag)
         guard place < waiting.count, let entry = waiting[place] else { return }
         waiting[place] = nil
         free.append(place)
         if case .durable = end {
-            answer(entry)
+            sendResponse(entry)
         } else {
             // The general read path reports commit log failures.
-            answer(.needsPage, entry.reply)
+            sendResponse(.needsPage, entry.reply)
         }
     }
 
@@ -132,33 +132,33 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         /// The digest, and the last commit log position of the data read.
         case digest(RowDigest, LogPosition)
         /// The row cannot be read from memory; loading its blocks may be enough.
-        case notAtHand
+        case notInMemory
         case needsPage
         case unknownTable
         case malformed
     }
 
-    private func answer(_ entry: Waiting) {
-        if entry.fetched.isEmpty { return answer(.digest(entry.digest, entry.position), entry.reply) }
+    private func sendResponse(_ entry: Waiting) {
+        if entry.fetched.isEmpty { return sendResponse(.digest(entry.digest, entry.position), entry.reply) }
         messages.reply(entry.reply, entry.fetched.span.bytes)
     }
 
-    private func answer(_ outcome: Outcome, _ reply: ReplyPlace) {
+    private func sendResponse(_ outcome: Outcome, _ reply: ReplyAddress) {
         switch outcome {
         case .digest(let digest, _):
             withUnsafeBytes(of: (digest.low.bigEndian, digest.high.bigEndian)) {
                 messages.reply(reply, unsafe RawSpan(_unsafeBytes: $0))
             }
-        case .needsPage, .notAtHand:
+        case .needsPage, .notInMemory:
             messages.fail(reply, code: RowReadVerb.needsPage, reason: "The row is not in memory")
         case .unknownTable:
             messages.fail(
                 reply, code: ReplicaFailure.incompatibleSchema.rawValue, reason: "This node has no such table")
-        case .malformed: refuse(reply, "The request is malformed")
+        case .malformed: reject(reply, "The request is malformed")
         }
     }
 
-    private func refuse(_ reply: ReplyPlace, _ reason: String) {
+    private func reject(_ reply: ReplyAddress, _ reason: String) {
         messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: reason)
     }
 
@@ -181,12 +181,12 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             let wantsRow: Bool = try !reader.isAtEnd && reader.readUInt8() & RowRequest.wantsRow != 0
             guard let table = replica.store.table(id) else { return .unknownTable }
             let frame = RowDigest.Frame(columns: columns, nowSeconds: now, graceStart: graceStart)
-            let found: RowAnswer = try table.readRow(
+            let found: SingleRowResult = try table.readRow(
                 token: token, key: key, clustering: clustering, columns: columns, scratch: &row)
             let shadow: Deletion = replica.store.lastShadow
             let position: LogPosition = replica.store.lastReadPosition
             switch found {
-            case .needsCursor: return .notAtHand
+            case .needsCursor: return .notInMemory
             case .none:
                 let digest = try RowDigest(nil, shadow: shadow, frame, scratch: &hashed)
                 if wantsRow { keep(digest, nil) }

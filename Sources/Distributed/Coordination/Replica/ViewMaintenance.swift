@@ -6,12 +6,12 @@ package import Storage
 /// its loop.
 package protocol ViewMaintenance: AnyObject, Sendable {
     /// Switches to a schema, and returns the IDs of the tables whose writes need this stage.
-    func take(_ schema: Schema) -> [UUID]
+    func configure(_ schema: Schema) -> [UUID]
 
     /// Called once a hint has been applied to a table or found to be shadowed.
     func noteAppliedHint(to table: UUID)
 
-    /// As `ReplicaShard.applyWithPatience`.
+    /// As `ReplicaShard.applyWhenAdmitted`.
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> LogPosition
 }

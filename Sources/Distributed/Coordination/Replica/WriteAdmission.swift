@@ -47,7 +47,7 @@ final class WriteAdmission {
     @inline(__always)
     func check(_ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
         #if PLANTS
-        if Plant.isOn(.skipWriteAdmission) { return }
+        if InjectedBug.isEnabled(.skipWriteAdmission) { return }
         #endif
         if table.isDropped { throw .unknownTable(table.id) }
         guard mutation.byteCount <= byteLimit else {
@@ -78,7 +78,7 @@ final class WriteAdmission {
     @inline(never)
     func checkOlderSchema(_ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
         #if PLANTS
-        if Plant.isOn(.acknowledgeWhenStale) { return }
+        if InjectedBug.isEnabled(.acknowledgeWhenStale) { return }
         #endif
         guard let epoch = ticket.schemaEpoch, epoch <= schemaEpoch else { return }
         guard epoch >= table.incarnation else { throw .staleSchema }
@@ -147,7 +147,7 @@ final class WriteAdmission {
 
     /// Temporarily rejects a hint if only its sender's clock can tell whether it is older than a truncation in
     /// progress. A forwarded hint gets this node's truncation stamp, so its replica could not tell.
-    func checkBeforePassingOn(_ hint: Hint) throws(ReplicaError) {
+    func checkBeforeForwarding(_ hint: Hint) throws(ReplicaError) {
         guard let table = hint.table, isOvertaken(hint.sent?.truncation, in: table),
             let stamp = truncations?.announced(table), hint.createdMicroseconds > stamp
         else { return }
@@ -165,7 +165,7 @@ final class WriteAdmission {
         }
         guard madeAt >= graceStart(of: table) else { throw .obsolete }
         #if PLANTS
-        if Plant.isOn(.hintOutlivesTruncation) { return }
+        if InjectedBug.isEnabled(.hintOutlivesTruncation) { return }
         #endif
         // A sender that has started the truncation has already dropped older hints, by its own clock.
         guard let truncations, case let stamp = truncations.begun(table.id), stamp > ticket.truncation ?? 0 else {

@@ -19,7 +19,7 @@ public enum WriteOrigin: UInt8, Sendable, CaseIterable {
 ///
 ///     ticket := origin u8 · schema epoch u64 · placement epoch u64 · truncation i64
 ///
-/// A field is nil if it does not apply, or if the sender uses a format older than `Formats.checkedWrites`.
+/// A field is nil if it does not apply, or if the sender uses a format older than `FormatVersion.checkedWrites`.
 public struct WriteTicket: Hashable, Sendable {
     public var origin: WriteOrigin
     /// The epoch of the schema that the mutation was encoded for.
@@ -53,7 +53,7 @@ public struct WriteTicket: Hashable, Sendable {
 
     /// Hot: once per mutation that is sent.
     package func write(to writer: inout ByteWriter) {
-        var room: ReservedRoom = writer.room(for: WriteTicket.byteCount)
+        var room: ReservedBytes = writer.room(for: WriteTicket.byteCount)
         room.put(origin.rawValue)
         room.put(schemaEpoch ?? 0)
         room.put(placementEpoch ?? 0)

@@ -16,7 +16,7 @@ package final class IntentSweeper: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     /// How long to leave an intent to its coordinator before resolving it.
-    private static let patienceNanoseconds: UInt64 = 5_000_000_000
+    private static let resolutionDelayNanoseconds: UInt64 = 5_000_000_000
     /// Well within the shortest lifetime of Paxos state, three hours.
     private static let scanIntervalNanoseconds: UInt64 = 3_600_000_000_000
     private static let scanRetryNanoseconds: UInt64 = 60_000_000_000
@@ -31,7 +31,7 @@ package final class IntentSweeper: Sendable {
     package var unresolvedCount: Int { state.withLock { $0.unresolvedCounts.values.reduce(0, +) } }
 
     /// Sets the configured timeouts. No client is waiting, so values below the defaults are ignored.
-    package func take(_ timeouts: PaxosTimeouts) {
+    package func configure(_ timeouts: PaxosTimeouts) {
         let least: PaxosTimeouts = PaxosTimeouts()
         let own: PaxosTimeouts = PaxosTimeouts(
             contention: max(least.contention, timeouts.contention), write: max(least.write, timeouts.write))
@@ -92,7 +92,7 @@ package final class IntentSweeper: Sendable {
     private func sweep(_ paxos: PaxosCoordinator) async -> [any Error] {
         let now: UInt64 = resolver.host.time.monotonicNanoseconds
         var left: ArraySlice<OpenIntents.Entry> =
-            paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.patienceNanoseconds))[...]
+            paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.resolutionDelayNanoseconds))[...]
         var failures: [any Error] = []
         while !left.isEmpty, !Task.isCancelled {
             // Intents of the same transaction share one resolution.

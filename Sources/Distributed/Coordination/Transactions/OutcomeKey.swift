@@ -8,5 +8,5 @@ package enum OutcomeKey {
     /// - Parameter id: 16 bytes.
     package static func make(id: [UInt8], role: String) -> [UInt8] { prefix + id + MD5.digest([UInt8](role.utf8)) }
 
-    static func isOne(_ key: [UInt8]) -> Bool { key.count == prefix.count + 32 && key.starts(with: prefix) }
+    static func matches(_ key: [UInt8]) -> Bool { key.count == prefix.count + 32 && key.starts(with: prefix) }
 }

@@ -35,7 +35,7 @@ extension PaxosCoordinator {
             throw CoordinationFailure.unavailable(level, required: required, alive: alive)
         } catch {
             // The error concerns another request's writes. This request continues until its own deadline.
-            try await pause(run)
+            try await backOff(run)
         }
     }
 
@@ -44,7 +44,7 @@ extension PaxosCoordinator {
     /// - Returns: Whether a new ballot is needed.
     func settleLastDecision(_ round: PrepareRound, _ run: PaxosRun) async throws -> Bool {
         #if PLANTS
-        if Plant.isOn(.forgetOutcomeEarly) { return false }
+        if InjectedBug.isEnabled(.forgetOutcomeEarly) { return false }
         #endif
         guard let last = round.latestCommit, let record = last.transaction, last.origin != run.settledOrigin else {
             return false
@@ -63,11 +63,11 @@ extension PaxosCoordinator {
     func inspect(_ origin: Ballot, isAborted: Bool, _ run: PaxosRun) async throws -> IntentFinding {
         run.highest = max(run.highest, origin)
         while true {
-            let round: PrepareRound = try await promises(run)
+            let round: PrepareRound = try await prepareUntilPromised(run)
             let fate: ProposalFate = round.latestCommit.fate(of: origin)
             #if PLANTS
             // Without the lineage, which hides this bug for a few decisions.
-            if Plant.isOn(.forgetOutcomeEarly), fate == .decided, round.latestCommit?.origin != origin {
+            if InjectedBug.isEnabled(.forgetOutcomeEarly), fate == .decided, round.latestCommit?.origin != origin {
                 return .absent(isCertain: true)
             }
             #endif

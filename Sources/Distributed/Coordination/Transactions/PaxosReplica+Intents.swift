@@ -50,7 +50,7 @@ extension PaxosReplica {
         if (try? shard.write(mutation.span.bytes, to: store, WriteTicket(.paxos))) != nil { return }
         shard.host.background.run("note a settlement", on: shard.store.loop) { [self] in
             // If the write fails, the transaction is simply settled again.
-            _ = try? await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
+            _ = try? await shard.applyWhenAdmitted(mutation, to: store, WriteTicket(.paxos))
         }
     }
 

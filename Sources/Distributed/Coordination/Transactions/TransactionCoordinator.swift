@@ -49,10 +49,10 @@ package final class TransactionCoordinator: Sendable {
         }
         do {
             guard await queue.enter(tokens, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
-            else { throw try await each([parts[0]], waits: false) { $0.giveUpWaiting() }[0] }
+            else { throw try await each([parts[0]], waits: false) { $0.lockTimedOut() }[0] }
             defer { queue.leave(tokens) }
             try await lock(parts)
-            return try await carryOut(parts, request, since: since, body)
+            return try await execute(parts, request, since: since, body)
         } catch let failure as CoordinationFailure {
             await keepAge(since, of: parts, for: tokens)
             throw failure
@@ -60,12 +60,12 @@ package final class TransactionCoordinator: Sendable {
     }
 
     private func keepAge(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
-        for part in parts where await resolver.shard(of: part.token).loop.value({ part.hasGivenWay }) {
+        for part in parts where await resolver.shard(of: part.token).loop.value({ part.hasYielded }) {
             return seniority.withLock { $0.keep(since, for: tokens, now: host.time.monotonicNanoseconds) }
         }
     }
 
-    private func carryOut<Value>(
+    private func execute<Value>(
         _ parts: [TransactionPart], _ request: TransactionRequest, since: Int64,
         _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
@@ -86,7 +86,7 @@ package final class TransactionCoordinator: Sendable {
     private func isLikelyToAbort(_ snapshots: [PartitionSnapshot]) -> Bool {
         #if PLANTS
         // It would hide nearly all effects of this bug.
-        if Plant.isOn(.readWithoutIntent) { return false }
+        if InjectedBug.isEnabled(.readWithoutIntent) { return false }
         #endif
         return snapshots.count > 1 && snapshots.contains(where: \.wasContended)
     }
@@ -105,7 +105,7 @@ package final class TransactionCoordinator: Sendable {
         _ request: TransactionRequest, since: Int64
     ) async throws -> Verdict {
         #if PLANTS
-        let indexes: [Int] = parts.indices.filter { !effects[$0].isEmpty || !Plant.isOn(.readWithoutIntent) }
+        let indexes: [Int] = parts.indices.filter { !effects[$0].isEmpty || !InjectedBug.isEnabled(.readWithoutIntent) }
         #else
         let indexes: [Int] = Array(parts.indices)
         #endif

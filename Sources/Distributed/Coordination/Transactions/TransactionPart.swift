@@ -17,7 +17,7 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     /// What must remain unchanged for the partition's decision history to show the outcome of an intent.
-    private struct Footing: Equatable {
+    private struct PartitionVersion: Equatable {
         let replicas: UInt64?
         let incarnation: UInt64
         let truncation: Int64
@@ -34,7 +34,7 @@ final class TransactionPart: @unchecked Sendable {
         didSet { renewal.take()?.cancel() }
     }
     private var renewal: (any LoopTimer)?
-    private var footing: Footing?
+    private var versionAtRead: PartitionVersion?
     private var intent: PaxosProposal?
     private var change: PendingChange?
 
@@ -64,9 +64,9 @@ final class TransactionPart: @unchecked Sendable {
     /// Waits for the earlier requests of this node.
     func lock() async throws(CoordinationFailure) { try await run.enter(paxos.host.time, on: paxos.loop) }
 
-    func giveUpWaiting() -> CoordinationFailure { run.giveUpWaiting() }
+    func lockTimedOut() -> CoordinationFailure { run.lockTimedOut() }
 
-    var hasGivenWay: Bool { run.hasGivenWay }
+    var hasYielded: Bool { run.hasYielded }
 
     /// Gets promises, finishes any unfinished proposal in the partition, and reads it.
     func prepare() async throws -> PartitionSnapshot {
@@ -79,13 +79,13 @@ final class TransactionPart: @unchecked Sendable {
             let shard: ReplicaShard = paxos.replica.shard
             let truncation: Int64 = shard.admission.truncations?.finished(partition.table) ?? 0
             let incarnation: UInt64 = paxos.replica.incarnation(of: partition.table)
-            let promised: PrepareRound = try await paxos.promises(run)
+            let promised: PrepareRound = try await paxos.prepareUntilPromised(run)
             round = promised
             guard try await isClear(promised), let pages = try await read(promised) else { continue }
-            footing = Footing(replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
+            versionAtRead = PartitionVersion(replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
                 table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
-            keepTurn(promised)
+            renewPriority(promised)
             return PartitionSnapshot(
                 pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
                 wasContended: ballotCount > 1 || run.contentionCount > pauseCount)
@@ -93,14 +93,14 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     /// Repeats the ballot while other parts are being read, or the replicas would let younger requests overtake it.
-    private func keepTurn(_ promised: PrepareRound) {
+    private func renewPriority(_ promised: PrepareRound) {
         renewal = paxos.loop.schedule(after: TransactionPart.renewalInterval) { [self] in
-            keepTurn(promised)
+            renewPriority(promised)
             paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
                 guard round?.ballot == promised.ballot else { return }
                 var nothing: PageRequest = run.request.read
                 nothing.command.slices = []
-                _ = await paxos.ask(promised.ballot, nothing, promised.asked, run)
+                _ = await paxos.prepareRound(promised.ballot, nothing, promised.asked, run)
             }
         }
     }
@@ -112,7 +112,7 @@ final class TransactionPart: @unchecked Sendable {
         } else if case let again = value.proposed(with: promised.ballot),
             try await paxos.propose(again, promised, run).isChosen
         {
-            await paxos.passOn(again, run)
+            await paxos.commitInBackground(again, run)
         }
         return false
     }
@@ -178,11 +178,11 @@ final class TransactionPart: @unchecked Sendable {
 
     /// Whether the partition has not been truncated, dropped or moved since it was read.
     var isUndisturbed: Bool {
-        let present: Footing = Footing(
+        let present: PartitionVersion = PartitionVersion(
             replicas: paxos.replica.placement?.plan(of: partition.table, token)?.set.fingerprint,
             incarnation: paxos.replica.incarnation(of: partition.table),
             truncation: paxos.replica.shard.admission.truncations?.announced(partition.table) ?? 0)
-        return footing == present
+        return versionAtRead == present
     }
 
     /// Call only after the transaction has committed.

@@ -24,12 +24,12 @@ final class TransactionResolver: Sendable {
     }
 
     /// A transaction, and the request that resolves it.
-    private struct Errand: Hashable {
+    private struct ResolutionKey: Hashable {
         let origin: Ballot?
         let since: Int64
     }
 
-    private let running: Mutex<[Errand: LoopWork<[IntentFinding], any Error>]> = Mutex([:])
+    private let running: Mutex<[ResolutionKey: LoopWork<[IntentFinding], any Error>]> = Mutex([:])
     let shards: [PaxosCoordinator]
     let host: Host
     private let slices: ShardSlices
@@ -84,14 +84,14 @@ final class TransactionResolver: Sendable {
         _ record: TransactionRecord, since: Int64, deadline: UInt64, _ timeouts: PaxosTimeouts, _ trace: RequestTrace?
     ) async throws -> [IntentFinding] {
         // All parts of one request may meet the same transaction, and their ballots would overtake each other.
-        let errand: Errand = Errand(origin: record.participants.first?.origin, since: since)
+        let errand: ResolutionKey = ResolutionKey(origin: record.participants.first?.origin, since: since)
         let loop: any Loop = currentLoop
         let work: LoopWork<[IntentFinding], any Error> = running.withLock { works in
             let work: LoopWork<[IntentFinding], any Error> =
                 works[errand]
                 ?? LoopWork("resolve a transaction", on: loop, of: host) { [self] in
                     defer { running.withLock { $0[errand] = nil } }
-                    return try await carryOut(record, since: since, deadline: deadline, timeouts, trace)
+                    return try await execute(record, since: since, deadline: deadline, timeouts, trace)
                 }
             works[errand] = work
             return work
@@ -99,7 +99,7 @@ final class TransactionResolver: Sendable {
         return try await work.value()
     }
 
-    private func carryOut(
+    private func execute(
         _ record: TransactionRecord, since: Int64, deadline: UInt64, _ timeouts: PaxosTimeouts, _ trace: RequestTrace?
     ) async throws -> [IntentFinding] {
         let all: [Inspection] = record.participants.map(Inspection.init)

@@ -42,8 +42,8 @@ package final class TruncationCoordinator: Sendable {
     package typealias WritePause =
         @Sendable (UUID, _ deadlineNanoseconds: UInt64) async throws -> (@Sendable () async -> Void)?
 
-    package static let refusesMalformed: UInt16 = 1
-    package static let refusesFailure: UInt16 = 2
+    package static let malformedCode: UInt16 = 1
+    package static let failureCode: UInt16 = 2
     /// How many times to retry when a concurrent truncation has a newer stamp.
     private static let attemptLimit = 16
 
@@ -80,14 +80,14 @@ package final class TruncationCoordinator: Sendable {
         messenger.handle(.truncate) { [self] incoming in
             let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
             if let fault = clock.futureFault {
-                throw Refusal(code: TruncationCoordinator.refusesFailure, reason: fault)
+                throw Refusal(code: TruncationCoordinator.failureCode, reason: fault)
             }
             do throws(LocalFailure) {
-                guard let known = try await truncateHere(table, stamp) else { return [] }
+                guard let known = try await truncateLocally(table, stamp) else { return [] }
                 var writer = ByteWriter(capacity: 8)
                 writer.write(known)
                 return writer.array()
-            } catch { throw Refusal(code: TruncationCoordinator.refusesFailure, reason: error.reason) }
+            } catch { throw Refusal(code: TruncationCoordinator.failureCode, reason: error.reason) }
         }
     }
 
@@ -97,7 +97,7 @@ package final class TruncationCoordinator: Sendable {
             let high: UInt64 = try reader.readUInt64()
             let table = UUID(high: high, low: try reader.readUInt64())
             return (table, try reader.readInt64())
-        } catch { throw Refusal(code: refusesMalformed, reason: "\(error)") }
+        } catch { throw Refusal(code: malformedCode, reason: "\(error)") }
     }
 
     /// Sets the callback that runs after a table is emptied here and before that is acknowledged. It notifies the nodes
@@ -116,10 +116,10 @@ package final class TruncationCoordinator: Sendable {
     /// if the table does not exist here.
     package func truncateForSource(_ table: UUID) async throws {
         do throws(LocalFailure) {
-            _ = try await emptyHere(table, nil)
+            _ = try await emptyLocalTable(table, nil)
         } catch .unknownTable {
             return
-        } catch { throw Refusal(code: TruncationCoordinator.refusesFailure, reason: error.reason) }
+        } catch { throw Refusal(code: TruncationCoordinator.failureCode, reason: error.reason) }
     }
 
     /// Whether this node is coordinating a truncation of a table, or doing its part of one.
@@ -226,7 +226,7 @@ package final class TruncationCoordinator: Sendable {
     ) async throws(TruncationFailure) -> Int64? {
         if member.id == local {
             do throws(LocalFailure) {
-                return try await truncateHere(table, stamp)
+                return try await truncateLocally(table, stamp)
             } catch {
                 if case .storage(let failure) = error { throw .storage(failure) }
                 throw .failed(at: member.internode, reason: error.reason)
@@ -255,34 +255,34 @@ package final class TruncationCoordinator: Sendable {
 
     private enum LocalFailure: Error {
         case unknownTable(UUID)
-        case notNoted(MetadataError)
+        case recordFailed(MetadataError)
         case storage(StorageError)
-        case notTold(String)
+        case notificationFailed(String)
 
         var reason: String {
             switch self {
             case .unknownTable(let table): "this node has no table with id \(table)"
-            case .notNoted(let failure): "\(failure)"
+            case .recordFailed(let failure): "\(failure)"
             case .storage(let failure): "\(failure)"
-            case .notTold(let reason): "data streamed from this node could not be truncated: \(reason)"
+            case .notificationFailed(let reason): "data streamed from this node could not be truncated: \(reason)"
             }
         }
     }
 
     /// Performs this node's part of a truncation. On loop 0.
-    private func truncateHere(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
+    private func truncateLocally(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
         await beginning.function?(table)
-        if let known = try await emptyHere(table, stamp) { return known }
+        if let known = try await emptyLocalTable(table, stamp) { return known }
         guard let tell = emptied.function else { return nil }
         do {
             try await tell(table)
-        } catch { throw .notTold("\(error)") }
+        } catch { throw .notificationFailed("\(error)") }
         return nil
     }
 
     /// - Parameter stamp: nil unless this is part of a cluster-wide truncation.
     /// - Returns: This node's stamp if it is not older than `stamp`, in which case nothing was done.
-    private func emptyHere(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
+    private func emptyLocalTable(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
         // A truncation that timed out may still be taking its snapshot, and must not end after its retry is acknowledged.
         await enterGate(of: table)
         defer { leaveGate(of: table) }
@@ -295,9 +295,9 @@ package final class TruncationCoordinator: Sendable {
             if let stamp {
                 if let known = try await times.begin(table, stamp: stamp, clock: clock) { return known }
             } else {
-                try await times.note(table, at: clock.nextCutoff())
+                try await times.recordLocalTruncation(table, at: clock.nextCutoff())
             }
-        } catch { throw .notNoted(error) }
+        } catch { throw .recordFailed(error) }
         do throws(StorageError) {
             try await engine.truncate(id: table)
         } catch { throw .storage(error) }

@@ -75,15 +75,15 @@ extension NodeReplica {
     /// - Throws: `ReplicaError`.
     package func repair(_ repair: ReadRepair, _ trace: RequestTrace? = nil) async throws {
         guard let table = UUID(repair.mutation.span.bytes) else { return }
-        await hear(repair.span, of: table)
-        if repair.hasRows { _ = try await bring(repair.mutation, of: table, repair.span, trace) }
+        await observeTruncation(repair.span, of: table)
+        if repair.hasRows { _ = try await applyRepair(repair.mutation, of: table, repair.span, trace) }
     }
 
     /// Applies a mutation built from other replicas' rows. Returns false, and applies nothing, if the table was
     /// truncated here after one of them was read.
     ///
     /// - Throws: `ReplicaError`.
-    package func bring(
+    package func applyRepair(
         _ mutation: [UInt8], of table: UUID, _ span: TruncationSpan, _ trace: RequestTrace? = nil
     ) async throws -> Bool {
         let bytes: [UInt8] = mutation
@@ -99,13 +99,13 @@ extension NodeReplica {
                 guard case .truncated = error else { throw error }
                 return false
             }
-            passOn(bytes, on: index, madeAt: madeAt)
+            forwardToPendingOwners(bytes, on: index, madeAt: madeAt)
             return true
         }
     }
 
     /// Records the truncation that other replicas have finished, and adopts it if this node has missed it.
-    package func hear(_ span: TruncationSpan, of table: UUID) async {
+    package func observeTruncation(_ span: TruncationSpan, of table: UUID) async {
         guard let truncations, span.newest > truncations.finished(table),
             truncations.hasMissed(span.newest, of: table, at: host.time.monotonicNanoseconds)
         else { return }

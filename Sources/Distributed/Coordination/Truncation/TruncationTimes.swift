@@ -63,7 +63,7 @@ package final class TruncationTimes: Sendable {
         guard let payload = try await record.load() else { return TruncationTimes(record, [:]) }
         do throws(DecodingError) {
             return TruncationTimes(record, try entries(payload))
-        } catch { throw .damaged(path: record.path, reason: "\(error)") }
+        } catch { throw .corrupt(path: record.path, reason: "\(error)") }
     }
 
     private static func entries(_ payload: [UInt8]) throws(DecodingError) -> [UUID: Entry] {
@@ -121,7 +121,7 @@ package final class TruncationTimes: Sendable {
     package var newest: Int64 { state.withLock { $0.newest } }
 
     /// Records that a truncation has begun on some node.
-    func hear(_ stamp: Int64) {
+    func observe(_ stamp: Int64) {
         state.withLock { TruncationTimes.raise(&$0, to: stamp) }
     }
 
@@ -225,7 +225,7 @@ package final class TruncationTimes: Sendable {
     }
 
     /// Records durably that a table is emptied on this node only, outside any cluster-wide truncation. On loop 0.
-    package func note(_ table: UUID, at microseconds: Int64) async throws(MetadataError) {
+    package func recordLocalTruncation(_ table: UUID, at microseconds: Int64) async throws(MetadataError) {
         _ = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
             entry.microseconds = max(microseconds, entry.microseconds)

@@ -37,12 +37,12 @@ public final class ClusterView: @unchecked Sendable {
     /// data, as with a full or failing disk.
     ///
     /// Hot: once for each replica that a read may query.
-    func isBetterAskedLast(_ node: NodeID) -> Bool {
+    func isLastResort(_ node: NodeID) -> Bool {
         node != local && (messages.isSilent(node) || liveness.isAlive(node) && !liveness.takesWrites(node))
     }
 
     /// Switches to a new topology and clears the cached plans.
-    package func take(_ topology: Topology) {
+    package func update(_ topology: Topology) {
         self.topology = topology
         placementEpoch = topology.epoch
         plans = [:]

@@ -10,7 +10,7 @@ import Synchronization
 /// It relies on evidence, not on a majority: a node that sees nothing newer keeps serving. The evidence expires, so an
 /// epoch that only dead nodes had does not block the survivors. Used on any loop.
 package final class MetadataLag: Sendable {
-    private enum Standing: Equatable {
+    private enum LagStatus: Equatable {
         case current
         /// The process was paused, and may not have read what other nodes sent meanwhile.
         case resuming
@@ -36,7 +36,7 @@ package final class MetadataLag: Sendable {
     private let fences: [ShardFence]
     private let state = Mutex(State())
 
-    private static let patienceNanoseconds: UInt64 = 2_000_000_000
+    private static let catchUpTimeoutNanoseconds: UInt64 = 2_000_000_000
     /// How long requests wait while a learned change is being applied. After that, replicas do the check.
     private static let applyingNanoseconds: UInt64 = 250_000_000
     /// How long an observed epoch counts. A member that is ahead repeats its epoch in every message, including gossip.
@@ -47,7 +47,7 @@ package final class MetadataLag: Sendable {
     private static let resumingNanoseconds: UInt64 = 100_000_000
     /// The interval at which to call `beat`.
     package static let heartbeat: Duration = .milliseconds(200)
-    private static let step: Duration = .milliseconds(50)
+    private static let pollInterval: Duration = .milliseconds(50)
 
     /// - Parameter learned: the epoch whose roles and permissions are in force.
     init(
@@ -60,9 +60,9 @@ package final class MetadataLag: Sendable {
     }
 
     /// Records an epoch observed from another member.
-    func hear(_ epoch: UInt64) {
+    func observe(_ epoch: UInt64) {
         #if PLANTS
-        if Plant.isOn(.acknowledgeWhenStale) { return }
+        if InjectedBug.isEnabled(.acknowledgeWhenStale) { return }
         #endif
         let (own, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
         guard epoch > own else { return }
@@ -85,7 +85,7 @@ package final class MetadataLag: Sendable {
             MetadataLag.notePause(&state, now)
             state.awakeUntilNanoseconds = goesOn ? now &+ MetadataLag.pauseNanoseconds : .max
         }
-        _ = standing()
+        _ = evaluateStatus()
     }
 
     private static func notePause(_ state: inout State, _ now: UInt64) {
@@ -96,7 +96,7 @@ package final class MetadataLag: Sendable {
 
     /// Why the node cannot catch up; nil while it is current or makes progress.
     package var staleness: StaleMetadata? {
-        guard case .stale(let staleness) = standing() else { return nil }
+        guard case .stale(let staleness) = evaluateStatus() else { return nil }
         return staleness
     }
 
@@ -106,24 +106,24 @@ package final class MetadataLag: Sendable {
     package func catchUp(on loop: any Loop) async -> StaleMetadata? {
         var target: UInt64?
         while true {
-            switch standing() {
+            switch evaluateStatus() {
             case .current: return nil
             case .stale(let staleness): return staleness
             case .resuming:
                 do throws(CancellationError) {
-                    try await time.sleep(for: MetadataLag.step)
+                    try await time.sleep(for: MetadataLag.pollInterval)
                 } catch { return nil }
             case .catchingUp:
                 let epoch: UInt64 = target ?? state.withLock { $0.heard }
                 target = epoch
-                if await applied.wait(for: epoch, within: MetadataLag.step, on: loop) { return nil }
+                if await applied.wait(for: epoch, within: MetadataLag.pollInterval, on: loop) { return nil }
             }
         }
     }
 
     /// As `catchUp(on:)`, for a caller that is on no particular loop.
     package func catchUp(of host: Host) async -> StaleMetadata? {
-        if standing() == .current { return nil }
+        if evaluateStatus() == .current { return nil }
         let work = LoopWork<StaleMetadata?, any Error>("catch up", on: host.loops[0], of: host) { [self] in
             await catchUp(on: host.loops[0])
         }
@@ -131,10 +131,10 @@ package final class MetadataLag: Sendable {
     }
 
     /// Computes the status, and publishes to the shards whether their hot paths may run.
-    private func standing() -> Standing {
+    private func evaluateStatus() -> LagStatus {
         let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
-            let standing: Standing = MetadataLag.standing(
+            let standing: LagStatus = MetadataLag.evaluateStatus(
                 &state, learned: learned(), applied: acted, failure: failure, now: time.monotonicNanoseconds)
             for fence in fences {
                 fence.isStale.store(standing != .current, ordering: .relaxed)
@@ -144,14 +144,14 @@ package final class MetadataLag: Sendable {
         }
     }
 
-    private static func standing(
+    private static func evaluateStatus(
         _ state: inout State, learned: UInt64, applied: UInt64, failure: String?, now: UInt64
-    ) -> Standing {
+    ) -> LagStatus {
         notePause(&state, now)
         if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
         let waited: UInt64 = now &- state.sinceNanoseconds
         let isUnlearned: Bool = state.heard > learned && now <= state.heardAtNanoseconds &+ evidenceNanoseconds
-        if isUnlearned, waited >= patienceNanoseconds || failure != nil {
+        if isUnlearned, waited >= catchUpTimeoutNanoseconds || failure != nil {
             let reason =
                 "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.heard), which "
                 + "other nodes have: check its disk space and its connections"

@@ -93,8 +93,8 @@ package final class NodeCoordination: Sendable {
         }
 
         /// Creates the hint sink of a shard.
-        func keeper(_ replica: ReplicaShard) -> HintKeeper {
-            HintKeeper(store: hints, replica: replica, missed: missed)
+        func makeHintWriter(_ replica: ReplicaShard) -> ShardHintWriter {
+            ShardHintWriter(store: hints, replica: replica, missed: missed)
         }
     }
 
@@ -129,13 +129,13 @@ package final class NodeCoordination: Sendable {
             parts.replica(store, view, writeTimeout: writeTimeout, counterWriteTimeout: counterWriteTimeout)
         }
         let writers: [WriteCoordinator] = zip(views, replicas).map { view, shard in
-            WriteCoordinator(view: view, replica: shard, hints: parts.keeper(shard))
+            WriteCoordinator(view: view, replica: shard, hints: parts.makeHintWriter(shard))
         }
         let tables = TableDirectory()
         let replica = NodeReplica(
             shards: replicas, host: host,
             handover: zip(views, replicas).map { view, shard in
-                HandoverWrites(view: view, tables: { tables.find($0) }, hints: parts.keeper(shard))
+                HandoverWrites(view: view, tables: { tables.find($0) }, hints: parts.makeHintWriter(shard))
             })
         let writes = PartitionWrites(node: replica, writers: writers, host: host)
         var batchOptions: BatchLog.Options = batchLog
@@ -160,7 +160,7 @@ package final class NodeCoordination: Sendable {
         self.shards = zip(writers, deciders).map { writer, decider in
             let loop: any Loop = writer.replica.store.loop
             let paxos = PaxosCoordinator(
-                view: writer.view, replica: decider, hints: parts.keeper(writer.replica),
+                view: writer.view, replica: decider, hints: parts.makeHintWriter(writer.replica),
                 host: host, loop: loop)
             let batches = BatchCoordinator(view: writer.view, loop: loop, log: log, writes: writes, host: host)
             return ShardCoordination(
@@ -183,13 +183,13 @@ package final class NodeCoordination: Sendable {
         BatchVerbs.register(on: parts.messages.shards, batchLog, parts.host)
         truncation.register()
         let view: ClusterView = shards[0].view
-        let succession = HintSuccession(store: parts.hints, missed: parts.missed, node: replica) { node in
+        let succession = HintTransfer(store: parts.hints, missed: parts.missed, node: replica) { node in
             view.topology.member(node) != nil
         }
         HintReceiver.register(on: parts.messages, local: parts.local, succession: succession) { _, hint in
             try await replica.apply(hint)
         }
-        parts.messages.whenBehind { [lag] in lag.hear($0) }
+        parts.messages.whenBehind { [lag] in lag.observe($0) }
     }
 
     /// Stops finishing the batches and transactions that other coordinators have abandoned.
@@ -208,9 +208,9 @@ package final class NodeCoordination: Sendable {
     }
 
     /// Switches all shards to a new topology, and returns once they have.
-    package func take(_ topology: Topology) async throws {
+    package func update(_ topology: Topology) async throws {
         for (index, shard) in shards.enumerated() {
-            try await replica.run(on: index) { _ in shard.view.take(topology) }
+            try await replica.run(on: index) { _ in shard.view.update(topology) }
         }
     }
 

@@ -17,19 +17,19 @@ public final class ReplicaPlan {
     /// The epoch of the placement that the plan was made from.
     public let placement: UInt64
     let counts: ReplicaCounts
-    private var readRules: [AnswerRule?]
-    private var writeRules: [AnswerRule?]
+    private var readRules: [ConsistencyRequirement?]
+    private var writeRules: [ConsistencyRequirement?]
     /// Caches the last result of `readGroup`.
-    private var lastRead: (level: Consistency, group: AnswerRule.Group)?
+    private var lastRead: (level: Consistency, group: ConsistencyRequirement.Group)?
     /// The links to the replicas, indexed by position and created on first use.
     private var links: [PeerLink?]
     /// Bit masks of the consistency levels that are known to need no other node.
-    private var levelsReadHere: UInt16 = 0
-    private var levelsWrittenHere: UInt16 = 0
+    private var localReadLevels: UInt16 = 0
+    private var localWriteLevels: UInt16 = 0
     /// The levels at which reads are known to need other nodes.
-    private var levelsReadElsewhere: UInt16 = 0
+    private var remoteReadLevels: UInt16 = 0
     /// The levels at which local data plus digests from peers are known to suffice.
-    private var levelsComparedHere: UInt16 = 0
+    private var digestReadLevels: UInt16 = 0
     /// The live and writable positions, cached for one version of `Liveness`.
     private var up: (version: UInt64, alive: UInt64, writable: UInt64) = (0, 0, 0)
     /// The last choice of `RowReads`, with its candidates and the time of its loop iteration.
@@ -51,7 +51,7 @@ public final class ReplicaPlan {
 
     private static func remoteGroups(_ set: ReplicaSet) -> [UInt64] {
         var groups: [UInt64] = Array(repeating: 0, count: set.counts.count)
-        for position in 0..<min(set.count, AnswerRule.maximumReplicaCount) where !set.isLocal[position] {
+        for position in 0..<min(set.count, ConsistencyRequirement.maximumReplicaCount) where !set.isLocal[position] {
             groups[set.countIndexes[position]] |= 1 << UInt64(position)
         }
         return groups.filter { $0.nonzeroBitCount > 1 }
@@ -68,7 +68,7 @@ public final class ReplicaPlan {
 
     /// The positions of the owners for which a predicate holds.
     package func positions(where isIncluded: (Int) -> Bool) -> UInt64 {
-        (0..<min(set.natural.count, AnswerRule.maximumReplicaCount)).reduce(0) { isIncluded($1) ? $0 | 1 << $1 : $0 }
+        (0..<min(set.natural.count, ConsistencyRequirement.maximumReplicaCount)).reduce(0) { isIncluded($1) ? $0 | 1 << $1 : $0 }
     }
 
     /// Whether this node is the only replica, including pending ones.
@@ -80,25 +80,25 @@ public final class ReplicaPlan {
     /// Whether a local read alone meets a consistency level. Hot: once per request.
     public func isReadHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
-        if levelsReadHere & bit != 0 { return true }
-        if levelsReadElsewhere & bit != 0 { return false }
+        if localReadLevels & bit != 0 { return true }
+        if remoteReadLevels & bit != 0 { return false }
         // A serial read may have to finish a proposal first, even with a single replica.
         guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else {
-            levelsReadElsewhere |= bit
+            remoteReadLevels |= bit
             return false
         }
-        levelsReadHere |= bit
+        localReadLevels |= bit
         return true
     }
 
     /// Whether a read at a level may use the local data and compare it with digests from peers. Hot: once per request.
     public func isComparedHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
-        if levelsComparedHere & bit != 0 { return true }
+        if digestReadLevels & bit != 0 { return true }
         guard !level.isSerial, case let rule = readRule(level), localBit & rule.members != 0, rule.others.isEmpty else {
             return false
         }
-        levelsComparedHere |= bit
+        digestReadLevels |= bit
         return true
     }
 
@@ -114,35 +114,35 @@ public final class ReplicaPlan {
     /// Whether this node is the only replica, and that is enough for a write at a level. Hot: once per request.
     public func isWrittenHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
-        if levelsWrittenHere & bit != 0 { return true }
+        if localWriteLevels & bit != 0 { return true }
         guard isLocalOnly, writeRule(level).isMet(by: 1) else { return false }
-        levelsWrittenHere |= bit
+        localWriteLevels |= bit
         return true
     }
 
     /// Returns what a consistency level requires of reads. Hot: once per request.
-    public func readRule(_ level: Consistency) -> AnswerRule {
+    public func readRule(_ level: Consistency) -> ConsistencyRequirement {
         if let known = readRules[Int(level.rawValue)] { return known }
-        let made: AnswerRule = .reads(level, of: set, counts)
+        let made: ConsistencyRequirement = .reads(level, of: set, counts)
         readRules[Int(level.rawValue)] = made
         return made
     }
 
     /// Returns the group of a single-group read rule, without reference counting. Hot: once per request.
-    public func readGroup(_ level: Consistency) -> AnswerRule.Group {
+    public func readGroup(_ level: Consistency) -> ConsistencyRequirement.Group {
         if let lastRead, lastRead.level == level { return lastRead.group }
-        let group: AnswerRule.Group = readRule(level).first
+        let group: ConsistencyRequirement.Group = readRule(level).first
         lastRead = (level, group)
         return group
     }
 
     /// Returns what a consistency level requires of writes. Hot: once per request.
-    public func writeRule(_ level: Consistency) -> AnswerRule {
+    public func writeRule(_ level: Consistency) -> ConsistencyRequirement {
         if let known = writeRules[Int(level.rawValue)] { return known }
         #if PLANTS
-        let level: Consistency = Plant.isOn(.acknowledgeEarly) ? .one : level
+        let level: Consistency = InjectedBug.isEnabled(.acknowledgeEarly) ? .one : level
         #endif
-        let made: AnswerRule = .writes(level, of: set, counts)
+        let made: ConsistencyRequirement = .writes(level, of: set, counts)
         writeRules[Int(level.rawValue)] = made
         return made
     }
@@ -157,20 +157,20 @@ public final class ReplicaPlan {
 
     /// Returns the positions of the replicas that are up and accept writes. Hot: once per write.
     public func writable(_ liveness: Liveness) -> UInt64 {
-        if up.version != liveness.version { look(at: liveness) }
+        if up.version != liveness.version { refreshLiveness(at: liveness) }
         return up.writable
     }
 
     /// The positions of the replicas that are up. Hot: once per request.
     public func alive(_ liveness: Liveness) -> UInt64 {
-        if up.version != liveness.version { look(at: liveness) }
+        if up.version != liveness.version { refreshLiveness(at: liveness) }
         return up.alive
     }
 
     @inline(never)
-    private func look(at liveness: Liveness) {
+    private func refreshLiveness(at liveness: Liveness) {
         up = (liveness.version, 0, 0)
-        for position in 0..<min(set.count, AnswerRule.maximumReplicaCount) {
+        for position in 0..<min(set.count, ConsistencyRequirement.maximumReplicaCount) {
             let (bit, node): (UInt64, NodeID) = (1 << UInt64(position), set.node(at: position))
             if position == localPosition || liveness.isAlive(node) { up.alive |= bit }
             if position == localPosition || liveness.takesWrites(node) { up.writable |= bit }
@@ -185,7 +185,7 @@ extension ClusterView {
 
     /// The owners that are up and show no sign of trouble.
     package func preferredReaders(of plan: ReplicaPlan) -> UInt64 {
-        alive(of: plan) & plan.positions { !isBetterAskedLast(plan.set.natural[$0]) }
+        alive(of: plan) & plan.positions { !isLastResort(plan.set.natural[$0]) }
     }
 
     @inline(never)

@@ -10,7 +10,7 @@ package final class TableDirectory: Sendable {
     package init() {}
 
     /// Replaces all entries.
-    package func take(_ tables: [UUID: TableReplication]) {
+    package func replaceAll(_ tables: [UUID: TableReplication]) {
         self.tables.withLock { $0 = tables }
     }
 

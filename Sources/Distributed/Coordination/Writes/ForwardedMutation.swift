@@ -37,7 +37,7 @@ struct ForwardedMutation {
     static func validate(_ body: RawSpan) throws(DecodingError) -> Int {
         var reader = ByteReader(body)
         let count = Int(try reader.readUInt8())
-        guard count < AnswerRule.maximumReplicaCount else {
+        guard count < ConsistencyRequirement.maximumReplicaCount else {
             throw .invalid(offset: 0, what: "more replicas than there can be")
         }
         try reader.skip(count &* entryByteCount)
@@ -52,7 +52,7 @@ final class MutationRelay: ReplyReceiver {
     private let messages: ShardMessages
     private let time: any TimeSource
     /// The destinations of the responses, indexed by tag.
-    private var waiting: ContiguousArray<ReplyPlace?> = []
+    private var waiting: ContiguousArray<ReplyAddress?> = []
     private var free: ContiguousArray<Int> = []
 
     init(_ messages: ShardMessages, _ time: any TimeSource) {
@@ -61,7 +61,7 @@ final class MutationRelay: ReplyReceiver {
     }
 
     /// Relays a mutation to the nodes listed in the message.
-    func pass(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyPlace) throws(DecodingError) {
+    func forward(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress) throws(DecodingError) {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < reply.deadlineNanoseconds else { return }
         let milliseconds = UInt32(clamping: (reply.deadlineNanoseconds &- now) / 1_000_000 &+ 1)
@@ -69,18 +69,18 @@ final class MutationRelay: ReplyReceiver {
         for _ in 0..<(try reader.readUInt8()) {
             let high: UInt64 = try reader.readUInt64()
             let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
-            let own: ReplyPlace = reply.forRequest(try reader.readUInt64())
-            pass(verb, mutation, to: node, own, messages.trace(of: reply), milliseconds)
+            let own: ReplyAddress = reply.forRequest(try reader.readUInt64())
+            forward(verb, mutation, to: node, own, messages.trace(of: reply), milliseconds)
         }
     }
 
-    private func pass(
-        _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyPlace, _ trace: RequestTrace?,
+    private func forward(
+        _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyAddress, _ trace: RequestTrace?,
         _ milliseconds: UInt32
     ) {
         // The relayed response needs its own trace, because this node's may already have been returned.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
-        let reply: ReplyPlace = trace.map { messages.place(reply, with: $0) } ?? reply
+        let reply: ReplyAddress = trace.map { messages.place(reply, with: $0) } ?? reply
         guard messages.knows(node) else {
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node is not a known member")
@@ -103,7 +103,7 @@ final class MutationRelay: ReplyReceiver {
         }
     }
 
-    private func take(_ tag: UInt64) -> ReplyPlace? {
+    private func take(_ tag: UInt64) -> ReplyAddress? {
         let place = Int(truncatingIfNeeded: tag)
         guard place < waiting.count, let reply = waiting[place] else { return nil }
         waiting[place] = nil

@@ -11,7 +11,7 @@ import Primitives
 ///     hint ─▶ a former owner ─▶ a hint for each owner
 ///
 /// Data applied before this node learned of a change is included in its streams. A change does not finish until the
-/// hints for the gaining nodes are delivered (`RingArrivals`). Gaining nodes forward nothing: two of them would send
+/// hints for the gaining nodes are delivered (`PendingWriteBarrier`). Gaining nodes forward nothing: two of them would send
 /// each other the same hint for as long as the change lasts.
 ///
 /// There is one per shard, confined to its loop; `Sendable` is unchecked for that reason.
@@ -41,7 +41,7 @@ package final class HandoverWrites: @unchecked Sendable {
 
     /// Forwards a hint that was just applied here to the nodes that are gaining its partition. It may be the only copy
     /// of a write at ANY, so it is stored even if hinted handoff is disabled here.
-    func passOn(_ hint: Hint) {
+    func forwardToGainers(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
             hints.forward(
                 hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
@@ -50,7 +50,7 @@ package final class HandoverWrites: @unchecked Sendable {
     }
 
     /// Forwards repaired rows, as hints, to the nodes that are gaining their partition.
-    func passOn(_ mutation: [UInt8], madeAt: Int64? = nil) {
+    func forwardToGainers(_ mutation: [UInt8], madeAt: Int64? = nil) {
         for node in gainers(of: mutation) {
             hints.keep(
                 mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.date, graceSeconds: Hint.repairedRows)

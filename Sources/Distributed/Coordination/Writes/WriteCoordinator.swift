@@ -54,7 +54,7 @@ public final class WriteCoordinator: @unchecked Sendable {
     /// The limit on in-flight writes. Further ones are rejected with OVERLOADED.
     private static let activeLimit = 65_536
     /// The interval between deadline checks. They catch writes that wait for the local disk, which has no other timer.
-    private static let sweep: Duration = .milliseconds(250)
+    private static let sweepInterval: Duration = .milliseconds(250)
     /// The number of sweeps between two trims of the operation pool.
     private static let sweepsPerTrim = 4
 
@@ -84,7 +84,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
         if ticket.schemaEpoch != nil, let table { try checkSchema(mutation, table, ticket, level, kind) }
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
-        let rule: AnswerRule = plan.writeRule(level)
+        let rule: ConsistencyRequirement = plan.writeRule(level)
         let alive: UInt64 = view.writable(of: plan)
         if level != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
@@ -95,13 +95,13 @@ public final class WriteCoordinator: @unchecked Sendable {
             let operation: WriteOperation = begin(
                 bytes.span.bytes, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
             operation.change = change
-            if plan.localPosition >= 0 { writeHere(bytes.span.bytes, table, plan, operation, timeoutMilliseconds) }
-            return writeElsewhere(bytes.span.bytes, plan, alive, operation, timeoutMilliseconds)
+            if plan.localPosition >= 0 { writeLocally(bytes.span.bytes, table, plan, operation, timeoutMilliseconds) }
+            return writeToPeers(bytes.span.bytes, plan, alive, operation, timeoutMilliseconds)
         }
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
-        if plan.localPosition >= 0 { writeHere(mutation, table, plan, operation, timeoutMilliseconds) }
-        writeElsewhere(mutation, plan, alive, operation, timeoutMilliseconds)
+        if plan.localPosition >= 0 { writeLocally(mutation, table, plan, operation, timeoutMilliseconds) }
+        writeToPeers(mutation, plan, alive, operation, timeoutMilliseconds)
     }
 
     /// Starts a write to some positions of a current plan. It succeeds when all of them have it; those that fail get a hint.
@@ -109,18 +109,18 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, positions: UInt64, ticket: WriteTicket,
         timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64
     ) {
-        let rule: AnswerRule = AnswerRule([AnswerRule.Group(members: positions, needed: positions.nonzeroBitCount)])
+        let rule: ConsistencyRequirement = ConsistencyRequirement([ConsistencyRequirement.Group(members: positions, needed: positions.nonzeroBitCount)])
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, .all, .simple, timeoutMilliseconds, observer, tag: tag, nil)
         let alive: UInt64 = view.writable(of: plan)
-        for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount) {
+        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
             let bit: UInt64 = 1 << UInt64(position)
             if positions & bit == 0 {
                 operation.confirm(position)
             } else if position == plan.localPosition {
-                writeHere(mutation, table, plan, operation, timeoutMilliseconds)
+                writeLocally(mutation, table, plan, operation, timeoutMilliseconds)
             } else if alive & bit == 0 {
-                operation.passOver(position, plan.set.node(at: position))
+                operation.skipDownReplica(position, plan.set.node(at: position))
             } else {
                 let link: PeerLink = plan.link(at: position, of: view.messages)
                 send(mutation, over: link, position, operation, timeoutMilliseconds)
@@ -163,7 +163,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         {
             operation.confirm(plan.localPosition)
         }
-        writeElsewhere(mutation, plan, view.writable(of: plan), operation, timeoutMilliseconds)
+        writeToPeers(mutation, plan, view.writable(of: plan), operation, timeoutMilliseconds)
     }
 
     /// Replans a request that waited during a ring change. No write may start with an old placement after the node has
@@ -186,11 +186,11 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     private func begin(
-        _ mutation: RawSpan, _ ticket: WriteTicket, _ plan: ReplicaPlan, _ rule: AnswerRule, _ level: Consistency,
+        _ mutation: RawSpan, _ ticket: WriteTicket, _ plan: ReplicaPlan, _ rule: ConsistencyRequirement, _ level: Consistency,
         _ kind: WriteKind,
         _ timeoutMilliseconds: UInt32, _ observer: any WriteObserver, tag: UInt64, _ trace: RequestTrace?
     ) -> WriteOperation {
-        let operation: WriteOperation = take()
+        let operation: WriteOperation = acquireOperation()
         let start: UInt64 = replica.host.time.monotonicNanoseconds
         let deadline: UInt64 = start &+ UInt64(timeoutMilliseconds) &* 1_000_000
         operation.begin(plan, rule, level, kind, start: start, deadline: deadline, observer, tag: tag, trace)
@@ -203,7 +203,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         return operation
     }
 
-    private func writeElsewhere(
+    private func writeToPeers(
         _ mutation: RawSpan, _ plan: ReplicaPlan, _ alive: UInt64, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
@@ -214,10 +214,10 @@ public final class WriteCoordinator: @unchecked Sendable {
         for position in 0..<plan.set.count where position != plan.localPosition {
             guard operation.isActive else { return }
             let node: NodeID = plan.set.node(at: position)
-            let bit: UInt64 = position < AnswerRule.maximumReplicaCount ? 1 << UInt64(position) : 0
+            let bit: UInt64 = position < ConsistencyRequirement.maximumReplicaCount ? 1 << UInt64(position) : 0
             if relayed & bit != 0 { continue }
             if alive & bit == 0 {
-                operation.passOver(position, node)
+                operation.skipDownReplica(position, node)
             } else {
                 send(
                     mutation, over: plan.link(at: position, of: view.messages), position, operation, timeoutMilliseconds
@@ -226,16 +226,16 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
     }
 
-    private func writeHere(
+    private func writeLocally(
         _ mutation: RawSpan, _ table: TableStore?, _ plan: ReplicaPlan, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
-        guard let table else { return operation.refuse(plan.localPosition, view.local, .incompatibleSchema) }
+        guard let table else { return operation.recordFailure(plan.localPosition, view.local, .incompatibleSchema) }
         // A replayed batch may need a read (`LateMutation`).
-        if operation.ticket.origin == .batchLog { return writeHereLater([UInt8](copying: mutation), operation) }
+        if operation.ticket.origin == .batchLog { return writeLocallyLater([UInt8](copying: mutation), operation) }
         do throws(ReplicaError) {
             guard let position = try replica.writeImmediately(mutation, to: table, operation.ticket) else {
-                return writeHereLater([UInt8](copying: mutation), operation)
+                return writeLocallyLater([UInt8](copying: mutation), operation)
             }
             operation.trace?.addWrite(to: table)
             if !replica.wait(
@@ -244,13 +244,13 @@ public final class WriteCoordinator: @unchecked Sendable {
                 operation.confirm(plan.localPosition)
             }
         } catch {
-            guard error.isTemporary else { return operation.refuseHere(error, generation: operation.generation) }
-            writeHereLater([UInt8](copying: mutation), operation)
+            guard error.isTemporary else { return operation.recordLocalFailure(error, generation: operation.generation) }
+            writeLocallyLater([UInt8](copying: mutation), operation)
         }
     }
 
     /// Applies the write asynchronously because this node cannot accept it now. The other replicas get it meanwhile.
-    private func writeHereLater(_ bytes: [UInt8], _ operation: WriteOperation) {
+    private func writeLocallyLater(_ bytes: [UInt8], _ operation: WriteOperation) {
         let (generation, ticket, trace) = (operation.generation, operation.ticket, operation.trace)
         let box = OperationBox(operation)
         // The copy may outlive the response to the client.
@@ -260,7 +260,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             do throws(ReplicaError) {
                 try await replica.apply(bytes, ticket, trace)
                 box.operation.writeEnded(generation, .durable)
-            } catch { box.operation.refuseHere(error, generation: generation) }
+            } catch { box.operation.recordLocalFailure(error, generation: generation) }
         }
     }
 
@@ -284,7 +284,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             isChecked ? .checkedMutation : .mutation, for: operation, tag: operation.tag(position),
             timeoutMilliseconds: timeoutMilliseconds,
             placement: operation.placement, trace: operation.trace)
-        guard outcome == .ready else { return operation.refuse(position, link.peer, .nodeDown) }
+        guard outcome == .ready else { return operation.recordFailure(position, link.peer, .nodeDown) }
         if isChecked { operation.ticket.write(to: &link.output) }
         link.output.write(mutation)
         link.end()
@@ -343,9 +343,9 @@ public final class WriteCoordinator: @unchecked Sendable {
     func sendAgain(_ position: Int, _ node: NodeID, _ operation: WriteOperation) {
         let now: UInt64 = replica.host.time.monotonicNanoseconds
         let deadline: UInt64 = operation.deadlineNanoseconds
-        guard now < deadline else { return operation.timeIsUp() }
+        guard now < deadline else { return operation.deadlinePassed() }
         let bytes: [UInt8] = operation.mutation.array()
-        guard node != view.local else { return writeHereLater(bytes, operation) }
+        guard node != view.local else { return writeLocallyLater(bytes, operation) }
         send(
             bytes.span.bytes, over: view.messages.link(to: node, lane: .data), position, operation,
             UInt32(clamping: (deadline &- now) / 1_000_000 &+ 1))
@@ -376,7 +376,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if let change = operation.change, operation.level != .any { return change.missingReplicas.append(node) }
         operation.trace?.add("Writing hint for \(view.messages.traceText(of: node))")
         #if PLANTS
-        if Plant.isOn(.forgetHint) { return }
+        if InjectedBug.isEnabled(.forgetHint) { return }
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
         let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.date &- Int64(clamping: age)
@@ -409,25 +409,25 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     // MARK: Operation pool
 
-    private func take() -> WriteOperation {
+    private func acquireOperation() -> WriteOperation {
         if !isSweeping { startSweep() }
         return operations.take { WriteOperation(self) }
     }
 
     func release(_ operation: WriteOperation) {
-        operations.giveBack(operation)
+        operations.release(operation)
     }
 
     private func startSweep() {
         isSweeping = true
-        _ = replica.store.loop.schedule(after: WriteCoordinator.sweep) { [self] in
+        _ = replica.store.loop.schedule(after: WriteCoordinator.sweepInterval) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let late: [WriteOperation] = self.operations.inUse.filter {
                 $0.isActive && $0.deadlineNanoseconds < now
             }
             for operation in late where operation.isActive && operation.deadlineNanoseconds < now {
-                operation.timeIsUp()
+                operation.deadlinePassed()
             }
             // A write that an observer started above must not start a second timer.
             isSweeping = false

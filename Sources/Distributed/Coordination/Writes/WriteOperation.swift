@@ -24,7 +24,7 @@ extension WriteObserver {
 /// Hot: one for each write to more than one replica.
 final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     unowned let coordinator: WriteCoordinator
-    var place = 0
+    var poolIndex = 0
     private(set) var quorum = WriteQuorum(WriteOperation.noRule, sentTo: 0)
     private(set) var plan: ReplicaPlan?
     private(set) var level: Consistency = .one
@@ -54,7 +54,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// Whether a write at ANY is past its timeout, and waits for the hints of its silent replicas to be stored.
     private var awaitsHint: Bool = false
 
-    private static let noRule = AnswerRule([])
+    private static let noRule = ConsistencyRequirement([])
     private static let hintWaitNanoseconds: UInt64 = 1_000_000_000
     static let keptByteCount = 64 << 10
 
@@ -63,7 +63,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     func begin(
-        _ plan: ReplicaPlan, _ rule: AnswerRule, _ level: Consistency, _ kind: WriteKind, start: UInt64,
+        _ plan: ReplicaPlan, _ rule: ConsistencyRequirement, _ level: Consistency, _ kind: WriteKind, start: UInt64,
         deadline: UInt64, _ observer: any WriteObserver, tag: UInt64, _ trace: RequestTrace?
     ) {
         self.plan = plan
@@ -102,7 +102,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         guard let position = position(tag) else { return }
         if body.isEmpty { return confirm(position) }
         var reader = ByteReader(body)
-        metTruncation((try? reader.readInt64()) ?? 0, at: position)
+        handleTruncation((try? reader.readInt64()) ?? 0, at: position)
     }
 
     /// Handles a replica's rejection of a write that started before this node knew of a truncation.
@@ -110,16 +110,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// An unacknowledged write overlaps the TRUNCATE, so it may be ordered after it and is resent. An acknowledged
     /// write, or one built from stored data, becomes a hint, which this node's own part of the truncation discards.
     @inline(never)
-    func metTruncation(_ stamp: Int64, at position: Int) {
+    func handleTruncation(_ stamp: Int64, at position: Int) {
         guard let plan else { return }
         let node: NodeID = plan.set.node(at: position)
         let truncations: TruncationTimes? = coordinator.replica.admission.truncations
-        truncations?.hear(stamp)
+        truncations?.observe(stamp)
         if ticket.origin == .counter, let truncations, let table = UUID(mutation.span) {
             _ = truncations.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
             return coordinator.adopt(stamp, of: table, in: truncations, for: self, position)
         }
-        guard observer != nil, ticket.madeAt == nil else { return refuse(position, node, .timedOut) }
+        guard observer != nil, ticket.madeAt == nil else { return recordFailure(position, node, .timedOut) }
         sendAgain(after: stamp, position, node)
     }
 
@@ -127,7 +127,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// no part in that truncation, for example because it joined later.
     func settledTruncation(_ stamp: Int64, isAdopted: Bool, at position: Int, generation: UInt64) {
         guard isActive, generation == self.generation, let node = plan?.set.node(at: position) else { return }
-        if isAdopted { sendAgain(after: stamp, position, node) } else { refuse(position, node, .timedOut) }
+        if isAdopted { sendAgain(after: stamp, position, node) } else { recordFailure(position, node, .timedOut) }
     }
 
     private func sendAgain(after stamp: Int64, _ position: Int, _ node: NodeID) {
@@ -138,7 +138,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         guard let position = position(tag), let plan else { return }
-        if case .timedOut = failure { return timeIsUp() }
+        if case .timedOut = failure { return deadlinePassed() }
         if case .refused(_, TransportFailure.stalePlacement, _) = failure { isStale = true }
         let bit: UInt64 = 1 << UInt64(position)
         if relayed & bit != 0, case .unreachable = failure {
@@ -146,16 +146,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             relayed &= ~bit
             return coordinator.sendAgain(position, plan.set.node(at: position), self)
         }
-        refuse(position, plan.set.node(at: position), WriteOperation.reason(failure))
+        recordFailure(position, plan.set.node(at: position), WriteOperation.reason(failure))
     }
 
     /// Handles the outcome of the local write's commit log wait.
-    func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         guard isActive, tag == generation, let plan else { return }
         switch end {
         case .durable: confirm(plan.localPosition)
-        case .failed: refuse(plan.localPosition, coordinator.view.local, .unknown)
-        case .timedOut: timeIsUp()
+        case .failed: recordFailure(plan.localPosition, coordinator.view.local, .unknown)
+        case .timedOut: deadlinePassed()
         }
     }
 
@@ -165,14 +165,14 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     /// Handles a rejection by the local replica.
-    func refuseHere(_ error: ReplicaError, generation: UInt64) {
+    func recordLocalFailure(_ error: ReplicaError, generation: UInt64) {
         guard isActive, generation == self.generation, let plan else { return }
-        if case .truncated(let stamp) = error { return metTruncation(stamp, at: plan.localPosition) }
+        if case .truncated(let stamp) = error { return handleTruncation(stamp, at: plan.localPosition) }
         if case .otherPlacement = error { isStale = true }
-        refuse(plan.localPosition, coordinator.view.local, isStale ? .unknown : ReplicaError.reason(error))
+        recordFailure(plan.localPosition, coordinator.view.local, isStale ? .unknown : ReplicaError.reason(error))
     }
 
-    func refuse(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
+    func recordFailure(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
         guard isActive else { return }
         failures[node] = reason
         coordinator.hint(node, self)
@@ -180,7 +180,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     /// Stores a hint for a replica that is down, and does not wait for it.
-    func passOver(_ position: Int, _ node: NodeID) {
+    func skipDownReplica(_ position: Int, _ node: NodeID) {
         coordinator.hint(node, self)
         settle(quorum.replicaFailed(position))
     }
@@ -200,7 +200,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     /// Stores hints for the replicas that have not responded, and reports a timeout unless the client has its response.
-    func timeIsUp() {
+    func deadlinePassed() {
         guard isActive, let plan else { return }
         let now: UInt64 = coordinator.replica.host.time.monotonicNanoseconds
         // The timeout of each silent replica is reported separately.
@@ -210,7 +210,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             awaitsHint = true
             deadlineNanoseconds = now &+ WriteOperation.hintWaitNanoseconds
         } else if quorum.deadlinePassed() || isTooLate {
-            tell(timeOut)
+            notifyObserver(timeOut)
         }
         var silent: UInt64 = quorum.silent
         while silent != 0 {
@@ -219,28 +219,28 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             coordinator.hint(plan.set.node(at: position), self)
             _ = quorum.replicaFailed(position)
         }
-        finishIfOver()
+        releaseIfComplete()
     }
 
     private func settle(_ outcome: WriteQuorum.Outcome) {
         switch outcome {
         case .undecided: break
-        case .succeeded: tell(nil)
+        case .succeeded: notifyObserver(nil)
         // Wait for the local commit log, so that the local write counts among the reported responses.
-        case .failed where failures.isSilence && isLocalOpen: isTooLate = true
-        case .failed where failures.isSilence || isStale: tell(timeOut)
+        case .failed where failures.isSilence && isLocalWritePending: isTooLate = true
+        case .failed where failures.isSilence || isStale: notifyObserver(timeOut)
         case .failed:
-            tell(
+            notifyObserver(
                 CoordinationFailure.writeFailed(
                     kind, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed,
                     failures: failures))
         }
-        if isTooLate, !isLocalOpen { tell(timeOut) }
-        finishIfOver()
+        if isTooLate, !isLocalWritePending { notifyObserver(timeOut) }
+        releaseIfComplete()
     }
 
     /// Whether this node is a replica and its local write is still pending.
-    private var isLocalOpen: Bool {
+    private var isLocalWritePending: Bool {
         guard let position = plan?.localPosition, position >= 0 else { return false }
         return quorum.silent >> UInt64(position) & 1 != 0
     }
@@ -249,13 +249,13 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         .writeTimedOut(kind, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed)
     }
 
-    private func tell(_ failure: CoordinationFailure?) {
+    private func notifyObserver(_ failure: CoordinationFailure?) {
         guard let observer = observer.take() else { return }
         observer.holds(byteCount: 0 &- mutation.count)
         observer.coordinatedWriteEnded(tag, failure)
     }
 
-    private func finishIfOver() {
+    private func releaseIfComplete() {
         guard isActive, quorum.isOver, quorum.isDecided else { return }
         if change != nil { coordinator.endChange(of: self) }
         isActive = false

@@ -16,7 +16,7 @@ final class ViewBuilder: @unchecked Sendable {
     private var works: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     private static let smallRowCount: Int = 1_000
-    private static let retryPause: Duration = .seconds(5)
+    private static let retryDelay: Duration = .seconds(5)
 
     init(_ registry: ViewRegistry, _ records: BuildRecords) {
         (self.registry, self.records) = (registry, records)
@@ -49,7 +49,7 @@ final class ViewBuilder: @unchecked Sendable {
                         "Cannot build a view yet; retrying", metadata: entry.logMetadata(["reason": "\(error)"]))
                 }
                 entry.buildFailure = "\(error)"
-                do { try await registry.host.time.sleep(for: ViewBuilder.retryPause) } catch { return }
+                do { try await registry.host.time.sleep(for: ViewBuilder.retryDelay) } catch { return }
             }
         }
         entry.buildFailure = nil

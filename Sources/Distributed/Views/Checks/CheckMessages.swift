@@ -122,7 +122,7 @@ extension ScanRequest {
 }
 
 /// The response to a sum or compare request.
-struct ScanAnswer: Equatable, Sendable {
+struct ViewScanResponse: Equatable, Sendable {
     /// Nil when the scan is complete.
     var position: ScanPosition?
     var findings: CheckFindings = CheckFindings()
@@ -140,7 +140,7 @@ struct ScanAnswer: Equatable, Sendable {
     }
 }
 
-extension ScanAnswer {
+extension ViewScanResponse {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         position = try ScanPosition.read(from: &reader)

@@ -36,7 +36,7 @@ final class CheckRun: @unchecked Sendable {
             let end: CheckSchedule.End = CheckSchedule.End(
                 request: requests[member] ?? .min, fixedRowCount: findings.fixedRowCount, overrides: findings.overrides,
                 failure: failure.map { "\($0)" })
-            return try await tell(member, .endCheck(end))
+            return try await sendStatusRequest(member, .endCheck(end))
         }
         if findings.fixedRowCount > 0 {
             let metadata: Logger.Metadata = try registry.entry(view).logMetadata(["rows": "\(findings.fixedRowCount)"])
@@ -63,15 +63,15 @@ final class CheckRun: @unchecked Sendable {
     private func begin(_ participants: [NodeID]) async throws {
         let members: [NodeID] = registry.members
         let results: [Result<Void, any Error>] = await registry.concurrently(members) { [self] member in
-            let answer: [UInt8] = try await tell(member, .beginCheck)
+            let answer: [UInt8] = try await sendStatusRequest(member, .beginCheck)
             var reader: ByteReader = ByteReader(answer.span.bytes)
             requests[member] = try reader.readInt64()
         }
         for (member, result) in zip(members, results) where participants.contains(member) { try result.get() }
     }
 
-    private func tell(_ member: NodeID, _ kind: StatusRequest.Kind) async throws -> [UInt8] {
-        try await registry.ask(
+    private func sendStatusRequest(_ member: NodeID, _ kind: StatusRequest.Kind) async throws -> [UInt8] {
+        try await registry.sendRequest(
             member, .viewStatus, StatusRequest(view: view, kind: kind).bytes, timeout: CheckRun.statusTimeout)
     }
 
@@ -92,8 +92,8 @@ final class CheckRun: @unchecked Sendable {
         (request.side, request.position) = (side, ScanPosition())
         while request.position != nil, failure == nil {
             guard progress(share) else { throw ViewFailure("an operator stopped the check") }
-            let answer: ScanAnswer = try ScanAnswer(
-                try await registry.ask(node, .viewCheck, request.bytes, timeout: CheckRun.stepTimeout))
+            let answer: ViewScanResponse = try ViewScanResponse(
+                try await registry.sendRequest(node, .viewCheck, request.bytes, timeout: CheckRun.stepTimeout))
             leaves.add(answer.leaves)
             findings.add(answer.findings)
             share +=

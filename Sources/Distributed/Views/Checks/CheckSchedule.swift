@@ -23,7 +23,7 @@ struct CheckSchedule: Sendable {
     private var hasLastOverridden: Bool = false
 
     /// A check that has been inactive for this long has lost its coordinator, or no longer needs this node.
-    private static let silence: Duration = .seconds(20)
+    private static let inactivityTimeout: Duration = .seconds(20)
     /// An override can shadow a write that is still in flight, such as a hint. Follow-up checks therefore run at
     /// growing intervals, for as long as the default hint window.
     private static let firstFollowUp: Duration = .seconds(15)
@@ -36,7 +36,7 @@ struct CheckSchedule: Sendable {
         endedAt = now
     }
 
-    func isRunning(at now: Duration) -> Bool { activeAt.map { now - $0 < CheckSchedule.silence } ?? false }
+    func isRunning(at now: Duration) -> Bool { activeAt.map { now - $0 < CheckSchedule.inactivityTimeout } ?? false }
 
     mutating func request(_ reason: String, at now: Duration) {
         lastRequest += 1

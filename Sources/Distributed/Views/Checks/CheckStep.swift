@@ -38,7 +38,7 @@ struct CheckStep: Sendable {
         try requireSameRing()
     }
 
-    func answer() async throws -> [UInt8] {
+    func execute() async throws -> [UInt8] {
         switch request.kind {
         case .sum: try await scan(comparing: nil).bytes
         case .compare(let leaves): try await scan(comparing: Set(leaves)).bytes
@@ -51,10 +51,10 @@ struct CheckStep: Sendable {
         guard registry.topology.epoch == request.placementEpoch else { throw .ringChange }
     }
 
-    private func scan(comparing leaves: Set<UInt16>?) async throws -> ScanAnswer {
+    private func scan(comparing leaves: Set<UInt16>?) async throws -> ViewScanResponse {
         let ranges: TokenRanges = scope.tokens(of: node.parts.local)
         let deadline: Duration = registry.now + CheckStep.duration
-        var answer: ScanAnswer = ScanAnswer(position: request.position)
+        var answer: ViewScanResponse = ViewScanResponse(position: request.position)
         while let step = answer.position?.step(in: ranges, node.replica.slices) {
             guard try await throttle.settle(until: deadline) else { return answer }
             try requireSameRing()
@@ -114,7 +114,7 @@ struct CheckStep: Sendable {
             var question: ScanRequest = request
             (question.side, question.position) = (probe.side, nil)
             question.kind = .probe(probe.indexes.compactMap { suspects[$0].key(probe.side) })
-            return try await registry.ask(probe.node, .viewCheck, question.bytes, timeout: CheckStep.probeTimeout)
+            return try await registry.sendRequest(probe.node, .viewCheck, question.bytes, timeout: CheckStep.probeTimeout)
         }
         for (probe, answer) in zip(probes, answers) {
             let bytes: [UInt8] = try answer.get()

@@ -17,16 +17,16 @@ final class ViewChecker: @unchecked Sendable {
     private let requests: CheckRequests
     /// The checks that this node leads.
     private var running: Set<UUID> = []
-    private var restsUntil: [UUID: Duration] = [:]
+    private var cooldownEnds: [UUID: Duration] = [:]
     private var ring: (epoch: UInt64, lost: [NodeID])?
-    private var formats: Formats?
+    private var formats: FormatVersion?
     /// Whether each member accepted writes, as last seen.
     private var writable: [NodeID: Bool] = [:]
 
     private static let runLimit: Int = 8
     /// After a check, its leader waits for as long as the check took, within these bounds.
-    private static let shortestRest: Duration = .seconds(5)
-    private static let longestRest: Duration = .seconds(600)
+    private static let minimumCooldown: Duration = .seconds(5)
+    private static let maximumCooldown: Duration = .seconds(600)
 
     init(_ registry: ViewRegistry, _ requests: CheckRequests) {
         (self.registry, self.requests) = (registry, requests)
@@ -37,13 +37,13 @@ final class ViewChecker: @unchecked Sendable {
         let messages: MessageService = registry.node.parts.messages
         messages.handle(.viewStatus) { [weak self] message in
             guard let self else { throw ViewFailure.stopping }
-            return try answer(StatusRequest(message.body))
+            return try handleStatusRequest(StatusRequest(message.body))
         }
         messages.handle(.viewCheck) { [weak self] message in
             guard let self else { throw ViewFailure.stopping }
             let request: ScanRequest = try ScanRequest(message.body)
             try registry.entry(request.view).checks.noteActivity(at: registry.now)
-            return try await CheckStep(request, registry, throttle).answer()
+            return try await CheckStep(request, registry, throttle).execute()
         }
     }
 
@@ -53,7 +53,7 @@ final class ViewChecker: @unchecked Sendable {
         let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
         let hasRingChanged: Bool = ring.map { $0 != present } ?? false
         ring = present
-        let written: Formats = registry.node.shards[0].view.messages.formats
+        let written: FormatVersion = registry.node.shards[0].view.messages.formats
         let hasUpgraded: Bool = formats.map { $0 < written } ?? false
         formats = written
         let (hasReturned, hasLeft): (Bool, Bool) = takeMemberChanges()
@@ -84,7 +84,7 @@ final class ViewChecker: @unchecked Sendable {
         return (writable.contains { $0.value && before[$0.key] == false }, before.keys.contains { writable[$0] == nil })
     }
 
-    func askLeaders() {
+    func sendCheckRequests() {
         let parts: NodeCoordination.Parts = registry.node.parts
         let candidates: [NodeID] = registry.topology.owners.map(\.id).filter { parts.liveness.isAlive($0) }
         guard !candidates.isEmpty, registry.members.contains(parts.local) else { return }
@@ -95,7 +95,7 @@ final class ViewChecker: @unchecked Sendable {
         }
     }
 
-    private func answer(_ request: StatusRequest) throws -> [UInt8] {
+    private func handleStatusRequest(_ request: StatusRequest) throws -> [UInt8] {
         let entry: ViewRegistry.Entry = try registry.entry(request.view)
         var writer: ByteWriter = ByteWriter()
         switch request.kind {
@@ -115,16 +115,16 @@ final class ViewChecker: @unchecked Sendable {
 
     private func lead(_ view: UUID) {
         let start: Duration = registry.now
-        restsUntil = restsUntil.filter { $0.value > start }
-        guard restsUntil[view] == nil, running.count < ViewChecker.runLimit, running.insert(view).inserted else {
+        cooldownEnds = cooldownEnds.filter { $0.value > start }
+        guard cooldownEnds[view] == nil, running.count < ViewChecker.runLimit, running.insert(view).inserted else {
             return
         }
         registry.host.background.run("check a view", on: registry.host.loops[0]) { [self] in
             await check(view)
             // Long enough for every other view to get a turn.
-            let shortest: Duration = ViewChecker.shortestRest * max(1, registry.entries.count / ViewChecker.runLimit)
-            let rest: Duration = min(max(registry.now - start, shortest), ViewChecker.longestRest)
-            restsUntil[view] = registry.now + rest
+            let shortest: Duration = ViewChecker.minimumCooldown * max(1, registry.entries.count / ViewChecker.runLimit)
+            let rest: Duration = min(max(registry.now - start, shortest), ViewChecker.maximumCooldown)
+            cooldownEnds[view] = registry.now + rest
             running.remove(view)
         }
     }

@@ -12,12 +12,12 @@ struct RowKey: Hashable, Sendable {
 /// Converts between a table's encoded primary keys and the values of their columns, partition key first.
 struct KeyLayout: Sendable {
     let columns: [ColumnDefinition]
-    let forms: [ComparableForm]
+    let forms: [ByteComparableEncoding]
     private let partitionCount: Int
 
     init(_ table: TableDefinition) {
         columns = table.partitionKey + table.clustering
-        forms = columns.map { ComparableForm($0.type) }
+        forms = columns.map { ByteComparableEncoding($0.type) }
         partitionCount = table.partitionKey.count
     }
 

@@ -43,7 +43,7 @@ final class ViewProjection: Sendable {
 
     /// The views of a schema, ordered by keyspace and name.
     static func all(in schema: Schema, messages: ShardMessages) -> [ViewProjection] {
-        let keepsExactKeys: @Sendable () -> Bool = { messages.formats >= Formats.exactViewKeys }
+        let keepsExactKeys: @Sendable () -> Bool = { messages.formats >= FormatVersion.exactViewKeys }
         return schema.sortedKeyspaces.flatMap { keyspace in
             keyspace.tables.values.filter(\.isView).sorted { $0.name < $1.name }.compactMap { view in
                 let baseID: UUID? = view.view?.baseID
@@ -230,7 +230,7 @@ final class ViewProjection: Sendable {
     private func hasElement(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {
         let position: Int = restriction.columns[0]
         let type: CQLType = baseLayout.columns[position].type
-        let form: ComparableForm = ComparableForm(restriction.comparison.operandType(for: type))
+        let form: ByteComparableEncoding = ByteComparableEncoding(restriction.comparison.operandType(for: type))
         return restriction.operands.contains { operand in
             // An empty value is not a valid collection, and has no elements.
             (try? type.collection(

@@ -30,9 +30,9 @@ final class ViewDelivery: @unchecked Sendable {
     }
 
     /// Waits until the backlog is below its limit.
-    func waitForRoom(for kind: ViewBacklog.Kind) async throws(ReplicaError) {
+    func waitForCapacity(for kind: ViewBacklog.Kind) async throws(ReplicaError) {
         guard backlog.isFull(for: kind) else { return }
-        let deadline: UInt64 = replica.host.time.monotonicNanoseconds + ReplicaShard.patienceNanoseconds
+        let deadline: UInt64 = replica.host.time.monotonicNanoseconds + ReplicaShard.admissionTimeoutNanoseconds
         while backlog.isFull(for: kind) {
             let now: UInt64 = replica.host.time.monotonicNanoseconds
             guard now < deadline else { throw .storage(.overloaded) }

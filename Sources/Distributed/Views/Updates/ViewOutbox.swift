@@ -75,7 +75,7 @@ final class ViewOutbox: @unchecked Sendable {
         let deletion: Deletion = Deletion(timestamp: timestamp, localSeconds: replica.host.time.wallSeconds)
         writer.range(start: RawSpan(), end: end.span.bytes, deletion, to: &output)
         writer.finish(&output)
-        _ = try await replica.applyWithPatience(output.array(), to: table, WriteTicket(.client))
+        _ = try await replica.applyWhenAdmitted(output.array(), to: table, WriteTicket(.client))
     }
 
     private func clustering(_ sequence: Int64) -> [UInt8] {

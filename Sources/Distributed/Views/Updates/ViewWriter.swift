@@ -63,7 +63,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         replica.store.onFilesAdded = nil
     }
 
-    func take(_ schema: Schema) -> [UUID] {
+    func configure(_ schema: Schema) -> [UUID] {
         (projections, keyedViews, schemaEpoch) = ([:], [:], schema.epoch)
         for projection in ViewProjection.all(in: schema, messages: shard.view.messages) {
             projections[projection.base.id, default: []].append(projection)
@@ -105,19 +105,19 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private func write(
         _ mutation: [UInt8], _ change: BaseChange, to table: TableStore, _ ticket: WriteTicket
     ) async throws(ReplicaError) -> (LogPosition, Awaited<Bool>?) {
-        let patience: Duration = .nanoseconds(ReplicaShard.patienceNanoseconds)
+        let patience: Duration = .nanoseconds(ReplicaShard.admissionTimeoutNanoseconds)
         guard await locks.enter(change.token, within: patience, on: replica.store.loop) else {
             throw .storage(.overloaded)
         }
         defer { locks.leave(change.token) }
-        try await delivery.waitForRoom(for: .write)
+        try await delivery.waitForCapacity(for: .write)
         if delivery.isStopped { throw .storage(.closed) }
         var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
         var (rows, rest, doubt): OldRows = await read(change, in: table)
         if rest != nil, delivery.backlog.isFull(for: .sweep) {
             // Many deletions may be waiting, so release the rows during the wait.
             (rows, rest) = ([], nil)
-            try await delivery.waitForRoom(for: .sweep)
+            try await delivery.waitForCapacity(for: .sweep)
             (rows, rest, doubt) = await read(change, in: table)
         }
         // The schema and the ring can change while the write waits, so the updates are derived when it is applied.
@@ -153,7 +153,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         for projection in projections[base] ?? [] {
             for row in rows {
                 #if PLANTS
-                if Plant.isOn(.loseViewUpdate), row.key.token.value % 3 == 0 { continue }
+                if InjectedBug.isEnabled(.loseViewUpdate), row.key.token.value % 3 == 0 { continue }
                 #endif
                 if projection.mayBeShadowed(from: row.old, to: row.new) {
                     requestCheck(base, "a view key changed without a newer timestamp")

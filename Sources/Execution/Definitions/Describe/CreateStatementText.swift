@@ -18,7 +18,7 @@ package enum CreateStatementText {
             return "/*\nWarning: Keyspace \(name) is a virtual keyspace and cannot be recreated with CQL.\n"
                 + "Structure, for reference:\nVIRTUAL KEYSPACE \(name);\n*/"
         }
-        let replication: [String: String] = SystemTables.shownReplication(of: keyspace)
+        let replication: [String: String] = SystemTables.reportedReplication(of: keyspace)
         var className: String = replication["class"] ?? ""
         if className.hasPrefix(locatorPackage) { className = String(className.dropFirst(locatorPackage.count)) }
         var options: String = "{'class': " + StatementText.quoted(className)
@@ -60,7 +60,7 @@ package enum CreateStatementText {
     }
 
     /// Encodes the IDs of the listed columns. A dropped and re-added column appears with its old ID.
-    private static func numbers(of table: TableDefinition) -> [UInt8] {
+    private static func encodedColumnIDs(of table: TableDefinition) -> [UInt8] {
         var ids: [String: UInt16] = [:]
         for column in table.statics + table.regulars where !table.hidesColumn(column.name) {
             ids[column.name] = column.id
@@ -68,18 +68,18 @@ package enum CreateStatementText {
         for column in table.droppedColumns { ids[column.name] = column.id }
         let names: [String] = ids.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
         // CREATE TABLE assigns the next ID to the hidden value column of a compact table.
-        return ColumnNumbers.encode(
+        return ColumnIDExtension.encode(
             names.compactMap { ids[$0] }, next: table.hiddenColumns.last?.id ?? table.nextColumnID)
     }
 
     /// Returns the statements that recreate a table with its types and indexes in an empty keyspace, for snapshots.
-    package static func whole(_ table: TableDefinition) -> String {
+    package static func snapshotSchema(_ table: TableDefinition) -> String {
         var table: TableDefinition = table
         // The cells of the other dropped columns have IDs that no column uses any more.
         table.droppedColumns.removeAll { !$0.keepsLaterCells }
         // Another column may have the name now: a renamed key column, or one that release 1.0 added under a new ID.
         table.droppedColumns = table.droppedColumns.filter { (table.column(named: $0.name)?.id ?? $0.id) == $0.id }
-        table.options.extensions[ColumnNumbers.extensionName] = numbers(of: table)
+        table.options.extensions[ColumnIDExtension.extensionName] = encodedColumnIDs(of: table)
         var types: [UserDefinedType] = []
         for column in table.columns { column.type.addUserTypes(to: &types) }
         var builder: TableText = TableText(table: table, isVirtual: false, withInternals: true)
@@ -164,7 +164,7 @@ private struct TableText {
     }
 
     private func declaration(_ name: String, _ type: CQLType, _ kind: ColumnKind) -> String {
-        let typeName: String = isExecutable ? type.cqlName : table.shownName(of: type)
+        let typeName: String = isExecutable ? type.cqlName : table.displayName(of: type)
         let isStatic: Bool = kind == .static && !table.isStaticCompact
         return "\(CQLIdentifier.quotedIfNeeded(name)) \(typeName)\(isStatic ? " static" : "")"
     }

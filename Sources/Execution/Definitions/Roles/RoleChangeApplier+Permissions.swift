@@ -46,14 +46,14 @@ extension RoleChangeApplier {
         guard permissions.isDisjoint(with: byName) || metadata.formats >= .backups else {
             throw .invalid(
                 message: "The BACKUP and RESTORE permissions require the cluster to be upgraded to formats "
-                    + "\(Formats.backups): see nodetool upgrade")
+                    + "\(FormatVersion.backups): see nodetool upgrade")
         }
         guard !permissions.isEmpty else {
             throw .syntaxError(
                 message: "Resource type \(resource.className) does not support any of the requested permissions")
         }
         for permission in [.authorize] + permissions.permissions {
-            if actor.isChecked {
+            if actor.enforcesPermissions {
                 try actor.require(permission, on: resource)
             } else {
                 try actor.requireForRoles(permission, on: resource)
@@ -62,7 +62,7 @@ extension RoleChangeApplier {
         guard rules.roles[statement.role] != nil else {
             throw .invalid(message: "Role \(statement.role) doesn't exist")
         }
-        guard resource.exists(in: LiveSchema.whole(metadata.schema), rules) else {
+        guard resource.exists(in: LiveSchema.withLocalKeyspaces(metadata.schema), rules) else {
             throw .invalid(message: "Resource \(resource) doesn't exist")
         }
         return (resource, permissions)

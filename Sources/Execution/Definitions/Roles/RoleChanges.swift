@@ -26,20 +26,20 @@ package final class RoleChanges: RoleStatements {
         self.liveness = liveness
     }
 
-    package func list(_ statement: Statement, by actor: Actor, keyspace: String?, _ schema: Schema) throws(CQLError)
+    package func list(_ statement: Statement, by actor: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
     {
-        try RoleLists(actor: actor, schema: schema, keyspace: keyspace).answer(to: statement)
+        try RoleLists(actor: actor, schema: schema, keyspace: keyspace).result(to: statement)
     }
 
-    package func apply(_ statement: Statement, by actor: Actor, keyspace: String?) async throws -> QueryResult {
+    package func apply(_ statement: Statement, by actor: Principal, keyspace: String?) async throws -> QueryResult {
         var secret: Secret = try secret(of: statement)
-        if seemsToNeedHash(secret, statement, by: actor, keyspace: keyspace) { try await secret.work(on: host) }
+        if seemsToNeedHash(secret, statement, by: actor, keyspace: keyspace) { try await secret.computeHash(on: host) }
         let (decided, transition): (ClusterMetadata, RoleTransition)
         do {
             (decided, transition) = try await decide(statement, secret, by: actor, keyspace: keyspace)
         } catch is HashNeeded {
-            try await secret.work(on: host)
+            try await secret.computeHash(on: host)
             (decided, transition) = try await decide(statement, secret, by: actor, keyspace: keyspace)
         }
         var warnings: [String] = transition.warnings
@@ -58,25 +58,25 @@ package final class RoleChanges: RoleStatements {
     private struct HashNeeded: Error {}
 
     private func decide(
-        _ statement: Statement, _ secret: Secret, by actor: Actor, keyspace: String?
+        _ statement: Statement, _ secret: Secret, by actor: Principal, keyspace: String?
     ) async throws -> (ClusterMetadata, RoleTransition) {
         let made = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
-            let newest: Actor = try actor.renewed(under: before.access)
-            let context = RoleTransition.Context(actor: newest, keyspace: keyspace, passwordHash: secret.hashOrMark)
+            let newest: Principal = try actor.renewed(under: before.access)
+            let context = RoleTransition.Context(actor: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
             made.withLock { $0 = transition }
             var after: ClusterMetadata = before
             after.access = transition?.rules ?? before.access
-            if secret.isOpen, after.access != before.access { throw HashNeeded() }
+            if secret.needsHash, after.access != before.access { throw HashNeeded() }
             return after
         }
         let decided: ClusterMetadata
         do {
             decided = try await log.change(timeout: timeout, provesNoChange: true, change)
         } catch let error as CQLError { throw error } catch let error as HashNeeded { throw error } catch {
-            throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.words(error))")
+            throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.message(error))")
         }
         guard let transition = made.withLock({ $0 }) else {
             throw CQLError.serverError(message: "This statement does not change roles")
@@ -89,12 +89,12 @@ package final class RoleChanges: RoleStatements {
         throw .invalid(
             message:
                 "Roles require all nodes to run a release that supports them, and the cluster to be upgraded to "
-                + "formats \(Formats.roles): see nodetool upgrade")
+                + "formats \(FormatVersion.roles): see nodetool upgrade")
     }
 
     /// Returns a warning about nodes that may still enforce the old rules, or nil if there are none.
     private func warning(of decided: ClusterMetadata) async throws -> String? {
-        guard let names = try await log.nodesWithout(decided, liveness) else { return nil }
+        guard let names = try await log.unconfirmedNodes(decided, liveness) else { return nil }
         return
             "The change is in effect on all nodes except \(names): an unreachable node "
             + "applies the previous rules until it reaches another node"
@@ -110,12 +110,12 @@ package final class RoleChanges: RoleStatements {
         var hash: String?
 
         /// Whether the hash has yet to be computed.
-        var isOpen: Bool { password != nil && hash == nil }
+        var needsHash: Bool { password != nil && hash == nil }
 
         /// The hash or, until it is computed, a placeholder that matches no role's hash.
-        var hashOrMark: String? { isOpen ? "" : hash }
+        var hashOrPlaceholder: String? { needsHash ? "" : hash }
 
-        mutating func work(on host: Host) async throws(CQLError) {
+        mutating func computeHash(on host: Host) async throws(CQLError) {
             if let password, hash == nil { hash = try await RoleChanges.hash(password, on: host) }
         }
     }
@@ -148,10 +148,10 @@ package final class RoleChanges: RoleStatements {
     /// Returns whether the statement would change the local metadata. This keeps an unauthorized client from making the
     /// server compute hashes.
     private func seemsToNeedHash(
-        _ secret: Secret, _ statement: Statement, by actor: Actor, keyspace: String?
+        _ secret: Secret, _ statement: Statement, by actor: Principal, keyspace: String?
     ) -> Bool {
-        guard secret.isOpen, let metadata = log.current else { return false }
-        let context = RoleTransition.Context(actor: actor, keyspace: keyspace, passwordHash: secret.hashOrMark)
+        guard secret.needsHash, let metadata = log.current else { return false }
+        let context = RoleTransition.Context(actor: actor, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
         guard let transition = try? RoleTransition.applying(statement, to: metadata, context) else { return false }
         return transition.rules != metadata.access
     }
@@ -187,7 +187,7 @@ package enum GeneratedPassword {
     private static let byteCount = 24
 
     /// Returns whether the text is a well-formed, untruncated generated password.
-    package static func isOne(_ text: String) -> Bool {
+    package static func isWellFormed(_ text: String) -> Bool {
         text.utf8.count == byteCount && text.utf8.allSatisfy(alphabet.contains)
     }
 

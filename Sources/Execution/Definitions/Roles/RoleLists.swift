@@ -4,7 +4,7 @@ import Query
 
 /// Executes the LIST statements for roles, users and permissions.
 struct RoleLists {
-    let actor: Actor
+    let actor: Principal
     let schema: Schema
     /// The keyspace of the session.
     let keyspace: String?
@@ -12,7 +12,7 @@ struct RoleLists {
     private var rules: AccessRules { actor.rules }
 
     /// Returns the result of a LIST statement, or nil for any other statement.
-    func answer(to statement: Statement) throws(CQLError) -> QueryResult? {
+    func result(to statement: Statement) throws(CQLError) -> QueryResult? {
         switch statement {
         case .listRoles(let list):
             return roles(try visible(list.member, isRecursive: list.isRecursive))
@@ -32,7 +32,7 @@ struct RoleLists {
     private func visible(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
         if let member, rules.roles[member] == nil { throw .invalid(message: "<role \(member)> doesn't exist") }
         let seesAll: Bool =
-            actor.isSuperuser || actor.isChecked && actor.permissions(on: .allRoles).contains(.describe)
+            actor.isSuperuser || actor.enforcesPermissions && actor.permissions(on: .allRoles).contains(.describe)
         if member == nil, seesAll {
             return RoleChangeApplier.sorted(Array(rules.roles.keys)).compactMap { rules.roles[$0] }
         }
@@ -76,7 +76,7 @@ struct RoleLists {
 
     /// The creator of a role has DESCRIBE on it, and so may list its permissions (CASSANDRA-16902).
     private func mayListPermissions(of role: String) -> Bool {
-        actor.roles.contains(role) || actor.isChecked && actor.permissions(on: .role(role)).contains(.describe)
+        actor.roles.contains(role) || actor.enforcesPermissions && actor.permissions(on: .role(role)).contains(.describe)
     }
 
     private func permissions(_ list: ListPermissionsStatement) throws(CQLError) -> QueryResult {

@@ -10,13 +10,13 @@ package struct RoleTransition: Sendable {
     /// The inputs of a transition other than the statement and the metadata.
     package struct Context: Sendable {
         /// The role that issues the statement.
-        package var actor: Actor
+        package var actor: Principal
         /// The keyspace of the session.
         package var keyspace: String?
         /// The hash of the statement's password, or nil if it has none.
         package var passwordHash: String?
 
-        package init(actor: Actor, keyspace: String? = nil, passwordHash: String? = nil) {
+        package init(actor: Principal, keyspace: String? = nil, passwordHash: String? = nil) {
             self.actor = actor
             self.keyspace = keyspace
             self.passwordHash = passwordHash
@@ -73,7 +73,7 @@ struct RoleChangeApplier {
         self.outcome = RoleTransition(metadata.access)
     }
 
-    var actor: Actor { context.actor }
+    var actor: Principal { context.actor }
     var rules: AccessRules { metadata.access }
 
     /// Rejects a name that is canonically equivalent to an existing one but has different code points.
@@ -125,11 +125,11 @@ struct RoleChangeApplier {
             throw .invalid(message: "\(name) already exists")
         }
         var role = Role(name: name, canLogin: isUser)
-        role.madeEpoch = metadata.epoch &+ 1
+        role.creationEpoch = metadata.epoch &+ 1
         try apply(statement.options, to: &role)
         outcome.rules.set(role)
         let resource = AccessResource.role(name)
-        if actor.isChecked { outcome.rules.set(resource.permissions, of: actor.role, on: resource) }
+        if actor.enforcesPermissions { outcome.rules.set(resource.permissions, of: actor.role, on: resource) }
     }
 
     mutating func alter(_ statement: RoleDefinitionStatement) throws(CQLError) {

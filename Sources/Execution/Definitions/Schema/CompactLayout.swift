@@ -58,11 +58,11 @@ package enum CompactLayout {
         }
     }
 
-    static func checkFormats(_ formats: Formats) throws(CQLError) {
+    static func checkFormats(_ formats: FormatVersion) throws(CQLError) {
         guard formats < .compactTables else { return }
         throw .invalid(
             message: "COMPACT STORAGE is not available until all nodes run a release that supports it. The cluster "
-                + "writes formats \(formats), and compact tables need \(Formats.compactTables)")
+                + "writes formats \(formats), and compact tables need \(FormatVersion.compactTables)")
     }
 
     static func checkIndex(on column: ColumnDefinition, of table: TableDefinition) throws(CQLError) {

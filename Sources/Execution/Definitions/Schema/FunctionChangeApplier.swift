@@ -105,7 +105,7 @@ struct FunctionChangeApplier {
         guard context.areFunctionsEnabled else { throw UserFunction.disabled }
         guard context.formats >= .userFunctions else {
             throw .invalid(
-                message: "User-defined functions need formats \(Formats.userFunctions), and the cluster writes "
+                message: "User-defined functions need formats \(FormatVersion.userFunctions), and the cluster writes "
                     + "\(context.formats): see nodetool upgrade")
         }
         if function.name.isEmpty || function.name.utf8.contains(where: "/[]".utf8.contains) {
@@ -159,7 +159,7 @@ struct FunctionChangeApplier {
     ) throws(CQLError) -> [UInt8]? {
         if term == .literal(.null) { return nil }
         var binder: TermBinder = TermBinder(
-            markers: MarkerSpecifications([]), table: SchemaChangeApplier.tableOfMasks, keyspace: keyspace)
+            markers: MarkerSpecifications([]), table: SchemaChangeApplier.placeholderTable, keyspace: keyspace)
         let bindings: Bindings = Bindings(values: [], nowMicroseconds: context.nowMicroseconds, timeUUIDs: nil)
         guard let value = try binder.bind(term, to: type, named: "(dummy)").evaluate(bindings).bytes,
             !value.isEmpty || [.text, .ascii, .blob].contains(type)

@@ -137,7 +137,7 @@ extension SchemaChangeApplier {
         for name in names where handled.insert(name).inserted {
             guard let column = table.column(named: name), column.name.isExactly(name) else {
                 if ifExists { continue }
-                throw .invalid(message: "Column \(name) was not found in table '\(shownName(table))'")
+                throw .invalid(message: "Column \(name) was not found in table '\(displayName(table))'")
             }
             guard column.kind == .regular || column.kind == .static else {
                 throw .invalid(message: "Cannot drop PRIMARY KEY column \(name)")
@@ -171,14 +171,14 @@ extension SchemaChangeApplier {
                 !table.hidesColumn(rename.from)
             else {
                 if ifExists { continue }
-                throw .invalid(message: "Undefined column name \(rename.from) in table \(shownName(table))")
+                throw .invalid(message: "Undefined column name \(rename.from) in table \(displayName(table))")
             }
             guard columns[index].kind == .partitionKey || columns[index].kind == .clustering else {
                 throw .invalid(message: "Cannot rename non PRIMARY KEY column \(rename.from)")
             }
             if columns.contains(where: { $0.name == rename.to }) {
                 throw .invalid(
-                    message: "Cannot rename column \(rename.from) to \(rename.to) in table '\(shownName(table))'; "
+                    message: "Cannot rename column \(rename.from) to \(rename.to) in table '\(displayName(table))'; "
                         + "another column with that name already exists")
             }
             try checkIndexes(of: columns[index], "Can't rename")
@@ -203,7 +203,7 @@ extension SchemaChangeApplier {
     }
 
     /// Returns the qualified table name, quoted where CQL requires it.
-    func shownName(_ table: TableDefinition) -> String {
+    func displayName(_ table: TableDefinition) -> String {
         "\(CQLIdentifier.quotedIfNeeded(table.keyspace)).\(CQLIdentifier.quotedIfNeeded(table.name))"
     }
 }

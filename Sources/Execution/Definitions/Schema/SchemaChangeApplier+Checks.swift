@@ -28,7 +28,7 @@ extension SchemaChangeApplier {
             throw .invalid(
                 message:
                     "CHECK constraints are not available until all nodes run a release that supports them. The "
-                    + "cluster writes formats \(context.formats), and constraints need \(Formats.indexes)")
+                    + "cluster writes formats \(context.formats), and constraints need \(FormatVersion.indexes)")
         }
         if column.type.isMultiCell || column.type == .counter {
             throw .invalid(
@@ -76,7 +76,7 @@ extension SchemaChangeApplier {
         }
         guard let comparison = declaration.comparison, let term = declaration.term else { return ColumnCheck(subject) }
         var binder = TermBinder(
-            markers: MarkerSpecifications([]), table: SchemaChangeApplier.tableOfMasks, keyspace: keyspace)
+            markers: MarkerSpecifications([]), table: SchemaChangeApplier.placeholderTable, keyspace: keyspace)
         guard case .constant(let value) = try binder.bind(term, to: valueType, named: column.name), let value else {
             throw .invalid(message: "A CHECK constraint must compare with a constant, and \(term.cqlText) is not one")
         }

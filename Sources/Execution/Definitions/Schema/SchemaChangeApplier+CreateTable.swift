@@ -37,7 +37,7 @@ extension SchemaChangeApplier {
             guard let place = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
             columns[place].checks = try checks(declaration.checks, on: columns[place], in: keyspace)
         }
-        let nextColumnID: UInt16 = try number(&columns, &options)
+        let nextColumnID: UInt16 = try assignColumnIDs(&columns, &options)
         // The table of a snapshot may have dropped all its other columns.
         if layout.isCompact, layout.key.clustering.isEmpty, nextColumnID == 1 {
             throw .invalid(message: "No definition found that is not part of the PRIMARY KEY")
@@ -67,7 +67,7 @@ extension SchemaChangeApplier {
         options = try options.applying(properties, isNew: true)
         let id = try tableID(properties)
         if id != context.newTableID, context.formats >= .storageRecords {
-            options.noteRecreation(epoch: schema.epoch &+ 1, atMicroseconds: context.nowMicroseconds)
+            options.recordRecreation(epoch: schema.epoch &+ 1, atMicroseconds: context.nowMicroseconds)
         }
         return (options, id)
     }
@@ -82,15 +82,15 @@ extension SchemaChangeApplier {
     /// Assigns the column IDs that the options specify, if any.
     ///
     /// - Returns: the next free column ID.
-    private func number(_ columns: inout [ColumnDefinition], _ options: inout TableOptions) throws(CQLError) -> UInt16 {
+    private func assignColumnIDs(_ columns: inout [ColumnDefinition], _ options: inout TableOptions) throws(CQLError) -> UInt16 {
         // In name order, which is how their initial IDs were assigned.
         let places: [Int] = columns.indices.filter { columns[$0].id != 0 }.sorted { columns[$0].id < columns[$1].id }
-        guard let wanted = options.extensions.removeValue(forKey: ColumnNumbers.extensionName) else {
+        guard let wanted = options.extensions.removeValue(forKey: ColumnIDExtension.extensionName) else {
             return UInt16(clamping: places.count + 1)
         }
-        guard let numbers = ColumnNumbers.decode(wanted, count: places.count) else {
+        guard let numbers = ColumnIDExtension.decode(wanted, count: places.count) else {
             throw .configError(
-                message: "The extension \(ColumnNumbers.extensionName) does not match the columns of this table. It "
+                message: "The extension \(ColumnIDExtension.extensionName) does not match the columns of this table. It "
                     + "is only for restoring a snapshot: omit it for a new table")
         }
         for (place, id) in zip(places, numbers.ids) { columns[place].id = id }

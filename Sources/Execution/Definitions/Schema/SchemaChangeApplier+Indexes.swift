@@ -69,7 +69,7 @@ extension SchemaChangeApplier {
     var newIndexID: UInt64 { context.newTableID.high ^ context.newTableID.low }
 
     private func checkFormats(for index: IndexDefinition) throws(CQLError) {
-        let (kind, needed): (String, Formats) =
+        let (kind, needed): (String, FormatVersion) =
             index.isFullText ? ("Full-text indexes", .textIndexes) : ("Indexes", .indexes)
         guard context.formats < needed else { return }
         throw .invalid(
@@ -105,7 +105,7 @@ extension SchemaChangeApplier {
         for wanted in statement.targets {
             guard let column = table.visibleColumns.first(where: { $0.name.isExactly(wanted.column) }) else {
                 let shown: String = CQLIdentifier.quotedIfNeeded(wanted.column)
-                throw .invalid(message: "Undefined column name \(shown) in table \(shownName(table))")
+                throw .invalid(message: "Undefined column name \(shown) in table \(displayName(table))")
             }
             var part: IndexDefinition.Part = IndexDefinition.Part(rawValue: wanted.part.rawValue) ?? .whole
             if part == .whole, column.type.isCollection { part = .values }
@@ -134,7 +134,7 @@ extension SchemaChangeApplier {
     ) throws(CQLError) {
         let name: String = CQLIdentifier.quotedIfNeeded(column.name)
         let type: CQLType = column.type
-        if type.holdsDurations {
+        if type.containsDurations {
             throw .invalid(message: "Secondary indexes are not supported on \(type.durationsText)")
         }
         try CompactLayout.checkIndex(on: column, of: table)

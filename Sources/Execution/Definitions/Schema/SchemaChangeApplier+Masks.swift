@@ -41,7 +41,7 @@ extension SchemaChangeApplier {
         var name = QualifiedName(keyspace: "system", name: MaskDefinition.Function.standard.rawValue)
         var terms: [Term] = []
         if case .function(let function, let arguments) = mask { (name, terms) = (function, arguments) }
-        let shown: String = "\(name.shown)(\(terms.map(\.cqlText).joined(separator: ", ")))"
+        let shown: String = "\(name.displayName)(\(terms.map(\.cqlText).joined(separator: ", ")))"
         // Cassandra's error messages show the column's value as its type's class name.
         let value = FunctionArgument(text: type.marshalClassName, type: type)
         let arguments: [FunctionArgument] = [value] + terms.map { FunctionArgument($0) }
@@ -89,7 +89,7 @@ extension SchemaChangeApplier {
         throw .invalid(
             message:
                 "Columns cannot be masked until all nodes run a release that supports masks. The cluster writes "
-                + "formats \(context.formats), and masks need \(Formats.columnMasks)")
+                + "formats \(context.formats), and masks need \(FormatVersion.columnMasks)")
     }
 
     /// Evaluates the arguments that follow the column's value.
@@ -97,7 +97,7 @@ extension SchemaChangeApplier {
         of terms: [Term], for function: ScalarFunction, in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> [[UInt8]?] {
         var binder = TermBinder(
-            markers: MarkerSpecifications([]), table: SchemaChangeApplier.tableOfMasks, keyspace: keyspace)
+            markers: MarkerSpecifications([]), table: SchemaChangeApplier.placeholderTable, keyspace: keyspace)
         var values: [[UInt8]?] = []
         for (index, term) in terms.enumerated() {
             let type: CQLType = function.argumentTypes[index + 1]
@@ -114,7 +114,7 @@ extension SchemaChangeApplier {
     }
 
     /// A placeholder: binding a term requires a table, although constants do not use it.
-    static let tableOfMasks = CompiledTable(
+    static let placeholderTable = CompiledTable(
         SchemaKeyspaceTables.columnMasks, replicas: ReplicaCounts(replication: [:], localDatacenter: ""),
         replication: [:], isComputed: true)
 }

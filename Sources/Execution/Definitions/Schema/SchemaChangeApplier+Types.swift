@@ -51,7 +51,7 @@ extension SchemaChangeApplier {
             }
             if let aggregates {
                 throw .invalid(
-                    message: "Cannot alter user type \(shownName(type)) as it is still used in INITCOND by aggregates "
+                    message: "Cannot alter user type \(displayName(type)) as it is still used in INITCOND by aggregates "
                         + aggregates)
             }
             altered = try renaming(renames, ifExists: ifExists, in: type)
@@ -107,7 +107,7 @@ extension SchemaChangeApplier {
     private func checkSize(_ type: UserDefinedType) throws(CQLError) {
         let whole: CQLType = .userDefined(type, isMultiCell: true)
         guard whole.partCount(upTo: TypeResolver.maximumPartCount) < TypeResolver.maximumPartCount else {
-            throw .invalid(message: "The type \(shownName(type)) is made of too many other types")
+            throw .invalid(message: "The type \(displayName(type)) is made of too many other types")
         }
     }
 
@@ -115,7 +115,7 @@ extension SchemaChangeApplier {
         _ field: FieldDeclaration, ifNotExists: Bool, to type: UserDefinedType, in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> UserDefinedType {
         try checkField(field.type)
-        let shown: String = shownName(type)
+        let shown: String = displayName(type)
         if type.fieldNames.contains(field.name) {
             if ifNotExists { return type }
             throw .invalid(
@@ -169,18 +169,18 @@ extension SchemaChangeApplier {
         for rename in renames {
             guard let index = type.fieldNames.firstIndex(ofExactly: rename.from) else {
                 if ifExists { continue }
-                throw .invalid(message: "Unkown field \(rename.from) in user type \(shownName(type))")
+                throw .invalid(message: "Unkown field \(rename.from) in user type \(displayName(type))")
             }
             altered.fieldNames[index] = rename.to
         }
         var usedNames: Set<String> = []
         for name in altered.fieldNames where !usedNames.insert(name).inserted {
-            throw .invalid(message: "Duplicate field name \(name) in type \(shownName(type))")
+            throw .invalid(message: "Duplicate field name \(name) in type \(displayName(type))")
         }
         return altered
     }
 
-    private func shownName(_ type: UserDefinedType) -> String {
+    private func displayName(_ type: UserDefinedType) -> String {
         "\(CQLIdentifier.quotedIfNeeded(type.keyspace)).\(CQLIdentifier.quotedIfNeeded(type.name))"
     }
 }

@@ -26,7 +26,7 @@ package final class SchemaChanges: SchemaStatements {
     private let liveness: Liveness?
 
     private static let longestPlacementWait: Duration = .seconds(4)
-    private static let placementPause: Duration = .milliseconds(20)
+    private static let placementPollInterval: Duration = .milliseconds(20)
 
     /// - Parameters:
     ///   - timeout: `request_timeout`. The change is abandoned earlier, so that if there is no quorum the client is
@@ -57,7 +57,7 @@ package final class SchemaChanges: SchemaStatements {
     }
 
     package func apply(
-        _ statement: Statement, keyspace: String?, by creator: Actor?, guardrails: SchemaGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: SchemaGuardrails
     ) async throws -> QueryResult {
         let made = Mutex<SchemaTransition?>(nil)
         let tableID: UUID = identifiers.next()
@@ -71,7 +71,7 @@ package final class SchemaChanges: SchemaStatements {
             context.areFunctionsEnabled = self.areFunctionsEnabled
             context.defaultCompaction = self.defaultCompaction
             context.dataCenterAlias = self.dataCenterAlias
-            let schema: Schema = LiveSchema.whole(before.schema)
+            let schema: Schema = LiveSchema.withLocalKeyspaces(before.schema)
             if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
             let transition: SchemaTransition? = try self.transition(
                 statement, schema, context, before.members, guardrails)
@@ -80,7 +80,7 @@ package final class SchemaChanges: SchemaStatements {
             guard let transition, transition.event != nil else { return nil }
             var after: ClusterMetadata = before
             after.set(ChangeConsumers.installed(in: transition.schema))
-            SchemaChanges.followAccess(transition, by: creator, &after)
+            SchemaChanges.updatePermissions(transition, by: creator, &after)
             return after
         }
         let decided: ClusterMetadata
@@ -91,10 +91,10 @@ package final class SchemaChanges: SchemaStatements {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
             }
-            if case .notKept(_, isDecided: true) = failure { throw CQLError.serverError(message: "\(failure)") }
+            if case .notPersisted(_, isDecided: true) = failure { throw CQLError.serverError(message: "\(failure)") }
             throw CQLError.serverError(message: "The schema could not be changed: \(failure)")
         } catch let error as CQLError { throw error } catch {
-            throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.words(error))")
+            throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.message(error))")
         }
         if let obstacle = applied?.obstacle(to: decided.epoch) {
             throw CQLError.serverError(
@@ -120,7 +120,7 @@ package final class SchemaChanges: SchemaStatements {
     private func confirm(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
         let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
         guard let liveness, startsFeed || transition.dropsWritableData,
-            let nodes = try await log.nodesWithout(decided, liveness)
+            let nodes = try await log.unconfirmedNodes(decided, liveness)
         else { return [] }
         let agreed: String = "'nodetool describecluster' shows one schema version"
         return [
@@ -152,10 +152,10 @@ package final class SchemaChanges: SchemaStatements {
     /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, so a
     /// name may refer to a different index or table.
     private static func authorize(
-        _ statement: Statement, _ keyspace: String?, by actor: Actor, _ rules: AccessRules, _ schema: Schema
+        _ statement: Statement, _ keyspace: String?, by actor: Principal, _ rules: AccessRules, _ schema: Schema
     ) throws(CQLError) {
-        let newest: Actor = try actor.renewed(under: rules)
-        for need in AccessNeed.of(statement, keyspace, schema) {
+        let newest: Principal = try actor.renewed(under: rules)
+        for need in RequiredPermission.of(statement, keyspace, schema) {
             try newest.require(need.permission, on: need.resource)
         }
     }
@@ -169,17 +169,17 @@ package final class SchemaChanges: SchemaStatements {
 
     /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
     private func isPlaced(_ keyspace: String) async throws -> Bool {
-        for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPause) {
+        for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPollInterval) {
             guard let present = log.current else { break }
             if !present.isChangingReplication(of: keyspace), applied?.obstacle(to: present.epoch) == nil { return true }
-            try await time.sleep(for: SchemaChanges.placementPause)
+            try await time.sleep(for: SchemaChanges.placementPollInterval)
         }
         return log.current?.isChangingReplication(of: keyspace) != true
     }
 
     /// Grants the creator all permissions on a new object, and removes the permissions on a dropped one.
-    private static func followAccess(
-        _ transition: SchemaTransition, by creator: Actor?, _ metadata: inout ClusterMetadata
+    private static func updatePermissions(
+        _ transition: SchemaTransition, by creator: Principal?, _ metadata: inout ClusterMetadata
     ) {
         guard let event = transition.event else { return }
         let resource: AccessResource
@@ -192,10 +192,10 @@ package final class SchemaChanges: SchemaStatements {
         }
         switch event.change {
         case .dropped:
-            metadata.access.forget(resource)
-            if case .keyspace(let name) = resource { metadata.access.forget(.functions(keyspace: name)) }
+            metadata.access.revokeAll(resource)
+            if case .keyspace(let name) = resource { metadata.access.revokeAll(.functions(keyspace: name)) }
         case .created where !transition.createdTables.contains(where: \.isView):
-            guard let creator, creator.isChecked, metadata.access.roles[creator.role] != nil else { return }
+            guard let creator, creator.enforcesPermissions, metadata.access.roles[creator.role] != nil else { return }
             metadata.access.set(resource.permissions, of: creator.role, on: resource)
             guard case .keyspace(let name) = resource else { return }
             let functions = AccessResource.functions(keyspace: name)

@@ -27,7 +27,7 @@ package struct SchemaContext: Sendable {
     /// Whether a mask with an unknown function becomes `mask_null`. The schema of a snapshot has no functions.
     package var replacesUnknownMasks: Bool = false
     /// The format version that all nodes can read.
-    package var formats: Formats = .newest
+    package var formats: FormatVersion = .newest
 
     package init(
         keyspace: String? = nil, nowMicroseconds: Int64, newTableID: UUID, dataCenters: [String: Int],

@@ -5,7 +5,7 @@ import Query
 
 extension SchemaTransition {
     /// Rejects a `transactional_mode` that some writes or some nodes would ignore.
-    func checkTransactionalModes(_ formats: Formats) throws(CQLError) {
+    func checkTransactionalModes(_ formats: FormatVersion) throws(CQLError) {
         for table in createdTables + alteredTables.map(\.after) where table.options.transactionalMode != .off {
             if table.isCounter || table.isView {
                 throw .invalid(
@@ -14,7 +14,7 @@ extension SchemaTransition {
             }
             guard formats >= .transactionalModes else {
                 throw .invalid(
-                    message: "transactional_mode needs format version \(Formats.transactionalModes), to which the "
+                    message: "transactional_mode needs format version \(FormatVersion.transactionalModes), to which the "
                         + "cluster switches after all nodes are upgraded; see nodetool upgrade")
             }
         }

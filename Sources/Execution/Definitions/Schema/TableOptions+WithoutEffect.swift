@@ -32,6 +32,6 @@ extension TableOptions {
         if compaction["class"]?.hasSuffix("LeveledCompactionStrategy") == true {
             for name in ["bucket_high", "bucket_low", "min_sstable_size"] { options[name] = compaction[name] }
         }
-        return options.merging(CompressionOptions(compression).withoutEffect) { kept, _ in kept }
+        return options.merging(CompressionOptions(compression).ignoredOptions) { kept, _ in kept }
     }
 }

@@ -107,7 +107,7 @@ struct ViewChanges {
         guard applier.context.formats >= .views else {
             throw .invalid(
                 message: "Materialized views cannot be created until all nodes run a release that supports them. The "
-                    + "cluster writes formats \(applier.context.formats), and views need \(Formats.views)")
+                    + "cluster writes formats \(applier.context.formats), and views need \(FormatVersion.views)")
         }
     }
 
@@ -134,7 +134,7 @@ struct ViewChanges {
             whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: restrictions)
         guard applier.context.formats >= .needed(for: definition) else {
             throw .invalid(
-                message: "The WHERE clause of this view needs formats \(Formats.needed(for: definition)), and the "
+                message: "The WHERE clause of this view needs formats \(FormatVersion.needed(for: definition)), and the "
                     + "cluster writes \(applier.context.formats). Finish the upgrade first")
         }
         view.view = definition

@@ -41,7 +41,7 @@ package enum ViewStatementText {
     /// Returns the `schema.cql` of a table or view. For a view it starts with a comment that describes the view as a
     /// table, so that tools can read its SSTables without the base table, which may already have been dropped.
     package static func snapshot(of table: TableDefinition, in schema: Schema?) -> String {
-        let layout: String = CreateStatementText.whole(table)
+        let layout: String = CreateStatementText.snapshotSchema(table)
         guard table.isView else { return layout }
         let comment: [UInt8] = "\(layoutHeading)\n\(layout)".utf8.flatMap { endsLine($0) ? [$0] + commentStart : [$0] }
         let statement: String? = schema?.keyspace(table.keyspace).flatMap {

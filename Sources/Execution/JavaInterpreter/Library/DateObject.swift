@@ -47,7 +47,7 @@ final class DateObject: JavaObject {
             }
             let date = CivilDate(
                 year: text.scalar(0) == "-" ? -numbers[0] : numbers[0], month: numbers[1], day: numbers[2])
-            guard date.exists, Text(date.text(marksLongYears: true)) == text else {
+            guard date.isValid, Text(date.text(marksLongYears: true)) == text else {
                 throw Raised(.dateTimeParse, "Text '\(text.string)' could not be parsed")
             }
             return try day(date.daysSinceEpoch, call)
@@ -121,7 +121,7 @@ final class DateObject: JavaObject {
 
     private static func civilDay(_ call: Call) throws -> Value {
         let date = CivilDate(year: call[0], month: call[1], day: call[2])
-        return try day(date.exists ? date.daysSinceEpoch : nil, call)
+        return try day(date.isValid ? date.daysSinceEpoch : nil, call)
     }
 
     private static func day(_ days: Int?, _ call: Call) throws -> Value {

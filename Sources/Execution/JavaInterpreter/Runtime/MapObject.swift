@@ -42,7 +42,7 @@ final class MapObject: CollectionObject {
     func end(isFirst: Bool) -> EntryObject? { isFirst ? buckets.first?.first : buckets.first?.last }
 
     func entry(_ key: Value, on machine: Machine) throws -> EntryObject? {
-        let place: Place = try locate(key, on: machine)
+        let place: BucketPosition = try locate(key, on: machine)
         return place.isFound ? buckets[place.bucket][place.index] : nil
     }
 
@@ -50,7 +50,7 @@ final class MapObject: CollectionObject {
     func insert(_ key: Value, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
         if buckets.isEmpty { try resize(to: initialBucketCount ?? 16, on: machine) }
-        let place: Place = try locate(key, on: machine)
+        let place: BucketPosition = try locate(key, on: machine)
         if place.isFound { return buckets[place.bucket][place.index] }
         try machine.reserve(byteCount: EntryObject.size)
         try machine.spend(12 + (buckets[place.bucket].count - place.index) / 32)
@@ -75,7 +75,7 @@ final class MapObject: CollectionObject {
     }
 
     func remove(_ key: Value, on machine: Machine) throws -> EntryObject? {
-        let place: Place = try locate(key, on: machine)
+        let place: BucketPosition = try locate(key, on: machine)
         return place.isFound ? try remove(at: place, on: machine) : nil
     }
 
@@ -86,10 +86,10 @@ final class MapObject: CollectionObject {
         let bucket: Int = entry.hash & (buckets.count - 1)
         guard let index = isSorted ? position : buckets[bucket].firstIndex(where: { $0 === entry }) else { return }
         try machine.spend(isSorted ? 2 : 2 + index)
-        _ = try remove(at: Place(bucket: bucket, index: index), on: machine)
+        _ = try remove(at: BucketPosition(bucket: bucket, index: index), on: machine)
     }
 
-    private func remove(at place: Place, on machine: Machine) throws -> EntryObject {
+    private func remove(at place: BucketPosition, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
         try machine.spend((buckets[place.bucket].count - place.index) / 32)
         (entryCount, modificationCount) = (entryCount - 1, modificationCount + 1)
@@ -135,7 +135,7 @@ final class MapObject: CollectionObject {
     }
 
     /// Where a key is, or would be inserted.
-    private struct Place {
+    private struct BucketPosition {
         var hash: Int = 0
         var bucket: Int = 0
         var index: Int = 0
@@ -144,26 +144,26 @@ final class MapObject: CollectionObject {
 
     private static func bucketCount(_ capacity: Int) -> Int { 1 << (64 - max(0, capacity - 1).leadingZeroBitCount) }
 
-    private func locate(_ key: Value, on machine: Machine) throws -> Place {
+    private func locate(_ key: Value, on machine: Machine) throws -> BucketPosition {
         if isSorted {
             if entryCount == 0 { _ = try machine.compare(key, key) }
             var (low, high): (Int, Int) = (0, entryCount)
             while low < high {
                 let middle: Int = (low + high) / 2
                 let order: Int = try machine.compare(key, buckets[0][middle].key)
-                if order == 0 { return Place(index: middle, isFound: true) }
+                if order == 0 { return BucketPosition(index: middle, isFound: true) }
                 if (order < 0) != isReversed { high = middle } else { low = middle + 1 }
             }
-            return Place(index: low)
+            return BucketPosition(index: low)
         }
-        if buckets.isEmpty { return Place() }
+        if buckets.isEmpty { return BucketPosition() }
         let code: Int = try machine.hashCode(key) & 0xFFFF_FFFF
         let hash: Int = code ^ (code >> 16)
         let bucket: Int = hash & (buckets.count - 1)
         let chain: [EntryObject] = buckets[bucket]
         try machine.spend(2 + chain.count)
         let index: Int? = try chain.firstIndex { try $0.hash == hash && machine.areEqual(key, $0.key) }
-        return Place(hash: hash, bucket: bucket, index: index ?? chain.count, isFound: index != nil)
+        return BucketPosition(hash: hash, bucket: bucket, index: index ?? chain.count, isFound: index != nil)
     }
 
     private func resize(to bucketCount: Int, on machine: Machine) throws {

@@ -9,7 +9,7 @@ import Storage
 ///
 /// The statement is planned with the reader's permissions and never executed.
 enum AvailabilityTable {
-    static let definition: TableDefinition = LiveViews.view(
+    static let definition: TableDefinition = NodeStateTables.view(
         "availability", "the consistency levels that have enough replicas for a given statement",
         partition: [("statement", .text)], clustering: [("consistency", .text)],
         [
@@ -23,7 +23,7 @@ enum AvailabilityTable {
     /// A full scan names no statement, so it returns no rows.
     static func rows(
         _ commands: [ReadCommand], _ context: RequestContext, on executor: ShardExecutor
-    ) async throws -> [LiveViews.Row] {
+    ) async throws -> [NodeStateTables.Row] {
         guard case .one(_, let key)? = commands.first?.partitions else { return [] }
         guard commands.count == 1 else {
             throw CQLError.invalid(message: "system_views.availability takes one statement at a time")

@@ -3,12 +3,12 @@ import Coordination
 import DataModel
 import Environment
 
-/// Applies the coordinators' `AnswerRule`s to the replicas of a statement that are up and responding.
+/// Applies the coordinators' `ConsistencyRequirement`s to the replicas of a statement that are up and responding.
 struct ReplicaAvailability {
     /// Replicas of which `group.needed` must respond, and how many of them can.
     private struct Quorum {
         let set: ReplicaSet
-        let group: AnswerRule.Group
+        let group: ConsistencyRequirement.Group
         let usableCount: Int
 
         var spareCount: Int { usableCount - group.needed }
@@ -35,8 +35,8 @@ struct ReplicaAvailability {
     var livePeers: [NodeID] { peers.filter { view.liveness.isAlive($0) } }
 
     /// Returns one row per level, with the counts of the replica set or datacenter that has the fewest spare replicas.
-    func rows(statement: String) -> [LiveViews.Row] {
-        let common: LiveViews.Row = [
+    func rows(statement: String) -> [NodeStateTables.Row] {
+        let common: NodeStateTables.Row = [
             "statement": .text(statement), "conditional": .boolean(demand.isConditional),
             "replica_sets": .int(Set(demand.parts.map(\.plan.set.fingerprint)).count),
             "down": names(peers.filter { !view.liveness.isAlive($0) }),
@@ -48,7 +48,7 @@ struct ReplicaAvailability {
             guard let worst = all.min(by: { $0.spareCount < $1.spareCount }) else { return nil }
             let positions: [Int] = (0..<worst.set.count).filter { worst.group.members >> $0 & 1 != 0 }
             let (isAvailable, note): (Bool?, String?) = verdict(level, hasReplicas: worst.spareCount >= 0)
-            var row: LiveViews.Row = common
+            var row: NodeStateTables.Row = common
             row["consistency"] = .text(level.name)
             row["required"] = .int(worst.group.needed)
             row["usable"] = .int(worst.usableCount)
@@ -65,7 +65,7 @@ struct ReplicaAvailability {
         for position in 0..<plan.set.count where !silent.contains(plan.set.node(at: position)) {
             responding |= 1 << position
         }
-        var rules: [(rule: AnswerRule, up: UInt64)] = []
+        var rules: [(rule: ConsistencyRequirement, up: UInt64)] = []
         if part.reads { rules.append((plan.readRule(level), plan.alive(view.liveness))) }
         // Paxos stores promises for serial reads too.
         if part.writes || level.isSerial { rules.append((plan.writeRule(level), plan.writable(view.liveness))) }
@@ -95,7 +95,7 @@ struct ReplicaAvailability {
     }
 
     /// Formats the nodes' addresses, adding the datacenter for remote nodes.
-    private func names(_ nodes: [NodeID]) -> ViewValue {
+    private func names(_ nodes: [NodeID]) -> VirtualTableValue {
         let texts: [String] = nodes.map { node in
             guard let member = view.topology.member(node) else { return "\(node)" }
             let isLocal: Bool = member.datacenter == view.topology.localDatacenter

@@ -9,9 +9,9 @@ import Synchronization
 public final class CompiledColumn: Sendable {
     public let definition: ColumnDefinition
     public let validator: ValueValidator
-    public let form: ComparableForm
+    public let form: ByteComparableEncoding
     /// Orders the cell paths (set elements, map keys) of a multi-cell column. Equals `form` for other columns.
-    public let elementForm: ComparableForm
+    public let elementForm: ByteComparableEncoding
     public let isMultiCell: Bool
     /// Whether stored values may contain unsorted sets or maps, which an earlier release wrote.
     let mayBeUnordered: Bool
@@ -30,13 +30,13 @@ public final class CompiledColumn: Sendable {
     /// The compiled regular expressions of its CHECK constraints.
     let patterns: [[UInt8]: CheckPattern]
     /// Whether it is the only clustering column of a dense table, whose values must not be empty.
-    let refusesEmptyKey: Bool
+    let rejectsEmptyKey: Bool
 
     init(
         _ definition: ColumnDefinition, slot: Int, droppedAt: Int64 = .min, maskFunction: UserFunction? = nil,
         refusesEmptyKey: Bool = false
     ) {
-        self.refusesEmptyKey = refusesEmptyKey
+        self.rejectsEmptyKey = refusesEmptyKey
         self.droppedAt = droppedAt
         self.similarity =
             definition.type.kind == .vector
@@ -50,16 +50,16 @@ public final class CompiledColumn: Sendable {
         self.patterns = patterns
         self.definition = definition
         self.validator = ValueValidator(definition.type)
-        self.form = ComparableForm(definition.type)
+        self.form = ByteComparableEncoding(definition.type)
         self.isMultiCell = definition.type.isMultiCell
         self.mayBeUnordered =
             isMultiCell
-            ? definition.type.parts.contains { ComparableForm($0).hasUnorderedParts } : form.hasUnorderedParts
+            ? definition.type.parts.contains { ByteComparableEncoding($0).hasUnorderedParts } : form.hasUnorderedParts
         self.slot = slot
         switch definition.type {
-        case .set(let element, _): self.elementForm = ComparableForm(element)
-        case .map(let key, _, _): self.elementForm = ComparableForm(key)
-        default: self.elementForm = ComparableForm(definition.type)
+        case .set(let element, _): self.elementForm = ByteComparableEncoding(element)
+        case .map(let key, _, _): self.elementForm = ByteComparableEncoding(key)
+        default: self.elementForm = ByteComparableEncoding(definition.type)
         }
     }
 
@@ -103,7 +103,7 @@ public final class CompiledTable: Sendable {
     let views: TableViews
     /// Whether coordinators add the old rows to its mutations. Counters need them for their new values.
     let hasChangeImages: Bool
-    private let heldVerdict = Mutex<ResultMetadata?>(nil)
+    private let cachedAppliedMetadata = Mutex<ResultMetadata?>(nil)
     private let byName: [String: CompiledColumn]
     /// Maps a column ID to its index among the regular (or static) columns, or to -1 if the ID is dropped or unused.
     public let regularSlots: [Int]
@@ -168,8 +168,8 @@ public final class CompiledTable: Sendable {
     }
 
     /// The result metadata that has only the `[applied]` column. It is encoded on first use.
-    var verdict: ResultMetadata {
-        heldVerdict.withLock { held in
+    var appliedMetadata: ResultMetadata {
+        cachedAppliedMetadata.withLock { held in
             let verdict = held ?? ResultMetadata(columns: [specification(named: "[applied]", type: .boolean)])
             held = verdict
             return verdict

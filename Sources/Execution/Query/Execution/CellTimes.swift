@@ -41,7 +41,7 @@ package struct CellTimes: Sendable {
 
     package func value(_ position: CurrentPosition, _ bindings: Bindings) throws -> [UInt8]? {
         var times: Times = try columnTimes(position, bindings)
-        for step in steps { times = try taken(step, times, position, bindings) }
+        for step in steps { times = try narrow(step, times, position, bindings) }
         switch times {
         case .none: return nil
         case .one(let time): return time.map(bytes)
@@ -85,7 +85,7 @@ package struct CellTimes: Sendable {
         return expires == .max ? nil : expires - bindings.nowSeconds
     }
 
-    private func taken(_ step: Step, _ times: Times, _ position: CurrentPosition, _ bindings: Bindings) throws -> Times
+    private func narrow(_ step: Step, _ times: Times, _ position: CurrentPosition, _ bindings: Bindings) throws -> Times
     {
         switch step {
         case .field(let index, let part):
@@ -97,21 +97,21 @@ package struct CellTimes: Sendable {
             let wanted = try SelectorEvaluation.value(key, position, bindings, [])
             // Evaluating the part rejects a null or unset key.
             if wanted == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try places(whole, type, wanted, wanted, position, bindings) else { return .none }
+            guard let range = try elementIndexes(whole, type, wanted, wanted, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
             return all.indices.contains(range.lowerBound) ? .one(all[range.lowerBound]) : .none
         case .slice(let whole, let type, let from, let to, let part):
             let lower = try SelectorEvaluation.value(from, position, bindings, [])
             let upper = try SelectorEvaluation.value(to, position, bindings, [])
             if lower == nil || upper == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try places(whole, type, lower, upper, position, bindings) else { return .none }
+            guard let range = try elementIndexes(whole, type, lower, upper, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
             return .many(Array(all[range.clamped(to: 0..<all.count)]))
         }
     }
 
     /// Returns the indexes of the elements between two keys, or nil if there are none.
-    private func places(
+    private func elementIndexes(
         _ whole: CompiledSelector, _ type: CQLType, _ from: [UInt8]?, _ to: [UInt8]?, _ position: CurrentPosition,
         _ bindings: Bindings
     ) throws -> Range<Int>? {
@@ -119,7 +119,7 @@ package struct CellTimes: Sendable {
         else { return nil }
         let keys: [[UInt8]] =
             type.kind == .map ? try ScalarFunction.entries(value).map(\.key) : try Membership.elements(value)
-        let form = ComparableForm(keyType)
+        let form = ByteComparableEncoding(keyType)
         let inside: [Int] = keys.indices.filter { ScalarFunction.isBetween(keys[$0], from, to, form) }
         guard let first = inside.first, let last = inside.last else { return nil }
         return first..<(last + 1)

@@ -10,28 +10,28 @@ struct ConditionDecision {
 
     init(_ work: PartitionWork, _ found: StoredPartition, isBatch: Bool) throws {
         let table = work.table
-        self.rows = ConditionDecision.verdict(true, table)
+        self.rows = ConditionDecision.appliedRow(true, table)
         for step in work.steps where step.plan.condition.isPresent {
             if try !ConditionDecision.holds(step, found, work) { isApplied = false }
         }
         guard !isApplied else { return }
-        let shown = ShownPartition(work, found, isBatch: isBatch)
+        let shown = FailedConditionRows(work, found, isBatch: isBatch)
         let results: [[[UInt8]?]] = try shown.rows()
         if results.isEmpty {
-            rows = ConditionDecision.verdict(false, table)
+            rows = ConditionDecision.appliedRow(false, table)
         } else {
             rows = QueryRows(
-                columns: table.verdict.columns + shown.columns.map { table.specification($0) },
+                columns: table.appliedMetadata.columns + shown.columns.map { table.specification($0) },
                 rows: results.map { values in [[0] as [UInt8]?] + values })
         }
     }
 
     /// Returns one row with only the `[applied]` column.
-    private static func verdict(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
+    private static func appliedRow(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
         var row = ByteWriter(capacity: 16)
         row.write(Int32(1))
         row.write(UInt8(isApplied ? 1 : 0))
-        return QueryRows(metadata: table.verdict, rowCount: 1, taking: &row, hasOwnMetadata: true)
+        return QueryRows(metadata: table.appliedMetadata, rowCount: 1, taking: &row, hasOwnMetadata: true)
     }
 
     /// Rejects a batch that mixes IF EXISTS or IF NOT EXISTS with another kind of condition on the same row.
@@ -39,7 +39,7 @@ struct ConditionDecision {
         var known: [[UInt8]?: WriteCondition] = [:]
         for step in work.steps where step.plan.condition.isPresent {
             let condition: WriteCondition = step.plan.condition
-            for place in try step.conditionPlaces() {
+            for place in try step.conditionRowKeys() {
                 guard let earlier = known[place] else {
                     known[place] = condition
                     continue
@@ -86,7 +86,7 @@ struct ConditionDecision {
 
     private static func holds(_ condition: ColumnCondition, _ whole: [UInt8]?, _ bindings: Bindings) throws -> Bool {
         let value: [UInt8]? = try part(condition, whole, bindings)
-        let form = ComparableForm(condition.type)
+        let form = ByteComparableEncoding(condition.type)
         switch condition.check {
         case .compare(let comparison, let expression):
             let wanted = try expression.evaluate(bindings)
@@ -105,7 +105,7 @@ struct ConditionDecision {
                 condition.type.kind != .map
                 ? try Membership.elements(value)
                 : try ScalarFunction.entries(value).map { inKeys ? $0.key : $0.value }
-            let elementForm = ComparableForm(element)
+            let elementForm = ByteComparableEncoding(element)
             return parts.contains { elementForm.order($0.span.bytes, wanted.span.bytes) == 0 }
         }
     }
@@ -125,7 +125,7 @@ struct ConditionDecision {
 
     @inline(never)
     private static func compare(
-        _ value: [UInt8]?, _ comparison: ComparisonOperator, _ wanted: [UInt8]?, _ form: ComparableForm,
+        _ value: [UInt8]?, _ comparison: ComparisonOperator, _ wanted: [UInt8]?, _ form: ByteComparableEncoding,
         _ condition: ColumnCondition
     ) throws -> Bool {
         // An empty multi-cell collection equals null. This does not apply to its elements.

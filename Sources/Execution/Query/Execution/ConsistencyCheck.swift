@@ -2,7 +2,7 @@ package import CQL
 import Coordination
 package import DataModel
 
-/// Rejects consistency levels that a statement does not support, before any work is done. `AnswerRule` and
+/// Rejects consistency levels that a statement does not support, before any work is done. `ConsistencyRequirement` and
 /// `ReplicaPlan` determine how many replicas a level needs and whether they are up.
 package enum ConsistencyCheck {
     package static func validateRead(_ consistency: Consistency) throws(CQLError) {

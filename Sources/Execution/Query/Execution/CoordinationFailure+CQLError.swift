@@ -18,12 +18,12 @@ extension CoordinationFailure {
         case .writeFailed(let kind, let level, let received, let required, let failures):
             return .writeFailure(
                 kind.writeType, level, received: received, required: required,
-                failures: CoordinationFailure.told(failures, topology))
+                failures: CoordinationFailure.protocolFailures(failures, topology))
         case .readTimedOut(let level, let received, let required, let hasData):
             return .readTimeout(level, received: received, required: required, isDataPresent: hasData)
         case .readFailed(let level, let received, let required, let hasData, let failures):
             return .readFailure(
-                level, received: received, required: required, failures: CoordinationFailure.told(failures, topology),
+                level, received: received, required: required, failures: CoordinationFailure.protocolFailures(failures, topology),
                 isDataPresent: hasData)
         case .outcomeUnknown(let level, let received, let required):
             return .casWriteUnknown(level, received: received, required: required)
@@ -35,7 +35,7 @@ extension CoordinationFailure {
     }
 
     /// Sorts by address, so that the same failures always produce the same message.
-    private static func told(
+    private static func protocolFailures(
         _ failures: [NodeID: Coordination.ReplicaFailure], _ topology: Topology
     ) -> [CQL.ReplicaFailure] {
         let sorted = failures.sorted { $0.key < $1.key }.map { node, reason in
@@ -70,13 +70,13 @@ extension ClusterView {
     }
 
     /// Converts a `CoordinationFailure` to a `CQLError`, and returns any other error unchanged.
-    func told(_ failure: any Error) -> any Error {
+    func translated(_ failure: any Error) -> any Error {
         (failure as? CoordinationFailure).map(cqlError) ?? failure
     }
 
     /// Returns the error for the client when this node is the only replica and rejects the write.
     @inline(never)
-    func refusal(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency) -> any Error {
+    func rejectionError(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency) -> any Error {
         switch error {
         case .storage(let failure): return failure
         case .unknownTable: return CQLError.invalid(message: "table \(table.name) does not exist")

@@ -15,7 +15,7 @@ struct IndexChoice {
     var findsNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
 
     func command(
-        _ partitions: PartitionRange, after: IndexPlace? = nil, placeLimit: Int, entryLimit: Int = 200_000
+        _ partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int, entryLimit: Int = 200_000
     ) -> IndexCommand {
         var command: IndexCommand = IndexCommand(
             index: use.index.target.id, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
@@ -65,7 +65,7 @@ extension ShardReader {
                 partitions, placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
             search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
-            if case .places(let places, isComplete: true, _)? = try? await table.findPlaces(search) {
+            if case .places(let places, isComplete: true, _)? = try? await table.searchIndex(search) {
                 choices[place].rowCount = places.count
             }
         }

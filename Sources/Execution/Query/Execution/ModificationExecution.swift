@@ -10,9 +10,9 @@ package struct WriteTimes: Sendable {
     package let timeToLive: UInt32
     package let nowSeconds: Int64
     /// Whether the statement has no USING TIMESTAMP, so that the default timestamp applies.
-    package private(set) var isStandard = false
+    package private(set) var usesDefaultTimestamp = false
     /// Whether the timestamp comes from a Paxos ballot, so that all earlier writes have lower timestamps.
-    package var isDecided = false
+    package var isFromBallot = false
 
     /// The maximum TTL: 20 years, in seconds.
     package static let maximumTimeToLive: Int64 = 630_720_000
@@ -32,7 +32,7 @@ package struct WriteTimes: Sendable {
             self.timestamp = try WriteTimes.timestamp(bytes.span.bytes)
         } else {
             self.timestamp = defaultTimestamp
-            self.isStandard = true
+            self.usesDefaultTimestamp = true
         }
         if let expression = plan.timeToLive, case let value = try expression.evaluate(bindings), value != .unset {
             let bytes: [UInt8] = value.bytes ?? []
@@ -76,7 +76,7 @@ package struct WriteTimes: Sendable {
     package var deletion: Deletion { Deletion(timestamp: timestamp, localSeconds: nowSeconds) }
     /// A partition or range deletion. In a lightweight transaction it spares the rows that the same transaction writes.
     package var rangeDeletion: Deletion {
-        Deletion(timestamp: isDecided ? timestamp - 1 : timestamp, localSeconds: nowSeconds)
+        Deletion(timestamp: isFromBallot ? timestamp - 1 : timestamp, localSeconds: nowSeconds)
     }
 }
 
@@ -94,7 +94,7 @@ package struct ModificationExecution {
     package let bindings: Bindings
     package let times: WriteTimes
     /// The source of cell paths for new list elements, or nil to derive them from the clock.
-    package var listPlaces: TimeUUIDSource?
+    package var listPathSource: TimeUUIDSource?
 
     package init(plan: ModificationPlan, bindings: Bindings, times: WriteTimes) {
         self.plan = plan
@@ -112,7 +112,7 @@ package struct ModificationExecution {
         to update: inout PartitionUpdate, statics: (any CurrentRow)? = nil,
         row: (_ clustering: [UInt8]) throws(CQLError) -> (any CurrentRow)? = { _ throws(CQLError) in nil }
     ) throws(CQLError) {
-        if plan.table.hasChecks { try checkKeysAndAbsences() }
+        if plan.table.hasChecks { try checkKeysAndRequiredColumns() }
         let keys: [[UInt8]] = plan.namesRows ? try clusteringKeys() : []
         // An empty IN selects no row, and then static columns do not change either.
         if plan.namesRows, keys.isEmpty { return }
@@ -144,7 +144,7 @@ package struct ModificationExecution {
     }
 
     /// Checks the constraints of key columns, and that an INSERT sets every NOT NULL column.
-    private func checkKeysAndAbsences() throws(CQLError) {
+    private func checkKeysAndRequiredColumns() throws(CQLError) {
         if plan.kind == .delete { return }
         let keys = zip(
             plan.table.partitionKey + plan.table.clustering,
@@ -226,7 +226,7 @@ package struct ModificationExecution {
             seconds: times.expires, path: path, value: value)
     }
 
-    private func dead(_ column: CompiledColumn, path: [UInt8]? = nil) -> PendingCell {
+    private func tombstone(_ column: CompiledColumn, path: [UInt8]? = nil) -> PendingCell {
         PendingCell(
             column: column.definition.id, timestamp: times.timestamp, seconds: times.nowSeconds, path: path, value: nil)
     }
@@ -254,16 +254,16 @@ package struct ModificationExecution {
             let path = ModificationExecution.fieldPath(index)
             switch try value.evaluate(bindings) {
             case .unset: break
-            case .null: cells.append(dead(column, path: path))
+            case .null: cells.append(tombstone(column, path: path))
             case .bytes(let bytes): cells.append(live(column, path: path, bytes))
             }
         case .deleteElement(let key): try deleteElement(key, column, current, to: &cells)
-        case .deleteField(let index): cells.append(dead(column, path: ModificationExecution.fieldPath(index)))
+        case .deleteField(let index): cells.append(tombstone(column, path: ModificationExecution.fieldPath(index)))
         case .delete:
             try ColumnChecks.checkDeletion(of: column)
-            cells.append(column.isMultiCell ? columnDeletion(column, before: false) : dead(column))
+            cells.append(column.isMultiCell ? columnDeletion(column, before: false) : tombstone(column))
         case .count(let expression, let isNegative):
-            try count(expression, isNegative: isNegative, column, to: &cells)
+            try addCounterDelta(expression, isNegative: isNegative, column, to: &cells)
         }
     }
 
@@ -291,7 +291,7 @@ package struct ModificationExecution {
             try TextIndexCheck.check(text, of: column, limit: limit, bindings.work)
         }
         guard column.isMultiCell else {
-            if let bytes = value.bytes { cells.append(live(column, bytes)) } else { cells.append(dead(column)) }
+            if let bytes = value.bytes { cells.append(live(column, bytes)) } else { cells.append(tombstone(column)) }
             return
         }
         cells.append(columnDeletion(column, before: true))
@@ -312,8 +312,8 @@ package struct ModificationExecution {
     private func insertElements(
         _ bytes: [UInt8], _ column: CompiledColumn, atEnd: Bool, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        guard let source = listPlaces ?? bindings.timeUUIDs else { return }
-        let place = ListPlace(source.next(), atEnd: atEnd)
+        guard let source = listPathSource ?? bindings.timeUUIDs else { return }
+        let place = ListCellPath(source.next(), atEnd: atEnd)
         for (index, element) in try Membership.elements(bytes).enumerated() {
             cells.append(live(column, path: place.path(index), element))
         }
@@ -376,16 +376,16 @@ package struct ModificationExecution {
         guard let bytes = try present(expression) else { return }
         let elements = try Membership.elements(bytes)
         if case .list(let type, _) = column.type {
-            let unwanted = ValueSet(elements, ComparableForm(type))
+            let unwanted = ValueSet(elements, ByteComparableEncoding(type))
             for element in try current?.listElements(column) ?? [] where unwanted.contains(element.value) {
-                cells.append(dead(column, path: element.path))
+                cells.append(tombstone(column, path: element.path))
             }
             return
         }
         for element in elements {
             if column.hasDecimalPaths { try bindings.work.add(element, as: column.type.parts[0]) }
             do throws(DecodingError) {
-                cells.append(dead(column, path: try path(element.span.bytes, column)))
+                cells.append(tombstone(column, path: try path(element.span.bytes, column)))
             } catch { throw .invalid(message: "Invalid value for column \(column.name)") }
         }
     }
@@ -397,7 +397,7 @@ package struct ModificationExecution {
         let place: [UInt8] = try elementPath(key, column, current, isDeletion: false)
         switch try value.evaluate(bindings) {
         case .unset: break
-        case .null: cells.append(dead(column, path: place))
+        case .null: cells.append(tombstone(column, path: place))
         case .bytes(let bytes):
             cells.append(live(column, path: place, bytes))
             if column.hasDecimalPaths, let written = try key.evaluate(bindings).bytes {
@@ -411,7 +411,7 @@ package struct ModificationExecution {
     ) throws(CQLError) {
         // An unset index deletes nothing.
         if case .list = column.type, try key.evaluate(bindings) == .unset { return }
-        cells.append(dead(column, path: try elementPath(key, column, current, isDeletion: true)))
+        cells.append(tombstone(column, path: try elementPath(key, column, current, isDeletion: true)))
     }
 
     private func elementPath(
@@ -448,7 +448,7 @@ package struct ModificationExecution {
     }
 
     /// Adds a counter delta. The leader replica of the write computes the resulting value.
-    private func count(
+    private func addCounterDelta(
         _ expression: Expression, isNegative: Bool, _ column: CompiledColumn, to cells: inout [PendingCell]
     ) throws(CQLError) {
         let value = try expression.evaluate(bindings)
@@ -469,7 +469,7 @@ package struct ModificationExecution {
 }
 
 /// Generates cell paths for new list elements, which sort after (or before) all earlier paths.
-package struct ListPlace: Sendable {
+package struct ListCellPath: Sendable {
     private let high: UInt64
     private let low: UInt64
 

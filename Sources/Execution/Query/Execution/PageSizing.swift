@@ -30,7 +30,7 @@ struct PageSizing: Sendable {
     }
 
     /// Stops asking replicas to limit partitions.
-    mutating func giveUpPartitionLimit() {
+    mutating func disablePartitionLimit() {
         partitionRowLimit = nil
         shrink()
     }

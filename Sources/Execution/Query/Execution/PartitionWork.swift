@@ -8,7 +8,7 @@ import Storage
 /// The statements of one request that modify one partition, in order, each with its bound values.
 struct PartitionWork: Sendable {
     /// Identifies a partition. Statements of one request that modify the same partition execute together.
-    struct Place: Hashable {
+    struct PartitionID: Hashable {
         let table: ObjectIdentifier
         let key: [UInt8]
     }
@@ -76,7 +76,7 @@ struct PartitionWork: Sendable {
                 try step.addWork(of: step.plan.regularChanges, over: row ?? [])
                 return current.current(row, now: now)
             }
-            if isSeenByLater { try current.absorb(own) }
+            if isSeenByLater { try current.apply(own) }
             update.add(own)
         }
         guard !update.isEmpty else { return [] }
@@ -105,9 +105,9 @@ struct PartitionWork: Sendable {
         work.steps = steps.map { step in
             var times = WriteTimes(
                 timestamp: timestamp, timeToLive: step.times.timeToLive, nowSeconds: step.times.nowSeconds)
-            times.isDecided = isDecided
+            times.isFromBallot = isDecided
             var written = ModificationExecution(plan: step.plan, bindings: step.bindings, times: times)
-            written.listPlaces = places
+            written.listPathSource = places
             return written
         }
         return work
@@ -128,7 +128,7 @@ struct PartitionWork: Sendable {
     var deletesRanges: Bool { steps.contains(where: \.plan.deletesRanges) }
 
     /// Returns a read of what the steps overwrite: their rows, or the entire partition for a range deletion.
-    func writtenOver() throws(CQLError) -> ReadCommand {
+    func overwrittenDataRead() throws(CQLError) -> ReadCommand {
         if deletesRanges { return ReadCommand(partitions: .one(token: token, key: key)) }
         var keys: [[UInt8]] = []
         for step in steps where step.plan.namesRows { keys += try step.clusteringKeys() }

@@ -60,7 +60,7 @@ final class PlacementCache {
     }
 
     private func find(_ table: CompiledTable) throws(CQLError) -> Entry {
-        if version != view.version || known.count >= PlacementCache.entryLimit { forget() }
+        if version != view.version || known.count >= PlacementCache.entryLimit { removeAll() }
         version = view.version
         let found: Entry
         if let same = known[ObjectIdentifier(table)] {
@@ -77,7 +77,7 @@ final class PlacementCache {
     }
 
     /// Clears the cache after a schema change, so that it does not retain dropped tables.
-    func forget() {
+    func removeAll() {
         last = nil
         known = [:]
     }

@@ -9,7 +9,7 @@ import Storage
 ///
 /// That leaves fewer replicas to fall back on, so a failed or slow read is retried range by range.
 extension ReadProxy {
-    private static let joinedPatience: Duration = .milliseconds(300)
+    private static let joinedReadTimeout: Duration = .milliseconds(300)
 
     /// - Parameter parts: the parts of a single command.
     func joined(_ parts: [PlacedRead], of table: CompiledTable, _ level: Consistency) throws(CQLError) -> [PlacedRead] {
@@ -35,7 +35,7 @@ extension ReadProxy {
     /// Returns how many parts can be joined with the first, and a bit mask of their common replicas.
     private func run(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64) {
         guard let plan = parts.first?.plan, plan.set.isSettled else { return (1, 0) }
-        let rule: AnswerRule = plan.readRule(level)
+        let rule: ConsistencyRequirement = plan.readRule(level)
         var (count, common): (Int, UInt64) = (1, coordination.view.preferredReaders(of: plan))
         let nearby: UInt64 = plan.positions { plan.set.isLocal[$0] }
         var neededNearby: Int = min(rule.needed, (common & nearby).nonzeroBitCount)
@@ -57,7 +57,7 @@ extension ReadProxy {
     func attemptJoined<Value: Sendable>(_ deadline: Deadline, _ work: @escaping @Sendable () async throws -> Value)
         async throws -> Value
     {
-        let patience: Duration = min(ReadProxy.joinedPatience, deadline.left(host.time) / 4)
+        let patience: Duration = min(ReadProxy.joinedReadTimeout, deadline.remaining(host.time) / 4)
         do {
             if let value = try await host.within(patience, on: loop, "read joined ranges", work) {
                 return value

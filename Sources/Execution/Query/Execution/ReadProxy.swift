@@ -39,7 +39,7 @@ final class ReadProxy: @unchecked Sendable {
         _ trace: RequestTrace?
     ) async throws -> MergedPage {
         if level.isSerial, case .one(let token, let key) = request.command.partitions {
-            guard let timeout = deadline.requestedLeft(host.time) else {
+            guard let timeout = deadline.requestedRemaining(host.time) else {
                 return try await serialPage(request, of: key, token, level, table, nil, trace)
             }
             let required: Int = plan.writeRule(level == .localSerial ? .localQuorum : .quorum).needed
@@ -51,7 +51,7 @@ final class ReadProxy: @unchecked Sendable {
             }
             return page
         }
-        let left: UInt32 = deadline.leftMilliseconds(host.time)
+        let left: UInt32 = deadline.remainingMilliseconds(host.time)
         guard left > 0 else {
             throw CQLError.readTimeout(
                 level, received: 0, required: plan.readRule(level).needed, isDataPresent: false)
@@ -77,7 +77,7 @@ final class ReadProxy: @unchecked Sendable {
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
             // The page is in memory, so the cursor never blocks.
-            _ = try found.take(page.cursor(isReversed: false))
+            _ = try found.consume(page.cursor(isReversed: false))
             command = page.covered.map { wanted.after($0) }
             if command?.slices.isEmpty == true { break }
         }
@@ -122,31 +122,31 @@ final class ReadProxy: @unchecked Sendable {
 
     // MARK: Indexes
 
-    /// Starts `places` concurrently.
-    func beginSearch(
+    /// Starts `searchIndex` concurrently.
+    func startSearch(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
-    ) -> LoopWork<IndexAnswer, any Error> {
+    ) -> LoopWork<IndexResponse, any Error> {
         // The work runs on the loop to which the plan is confined.
         nonisolated(unsafe) let replicas: ReplicaPlan? = replicas
         return LoopWork("search an index", on: loop, of: host) { [self] in
-            try await places(search, replicas, table, read, context)
+            try await searchIndex(search, replicas, table, read, context)
         }
     }
 
-    func places(
+    func searchIndex(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
-    ) async throws -> IndexAnswer {
+    ) async throws -> IndexResponse {
         try read.cancellation?.check()
-        let left: UInt32 = read.deadline.leftMilliseconds(host.time)
+        let left: UInt32 = read.deadline.remainingMilliseconds(host.time)
         let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
         guard left > 0 else { throw timeout }
         var search: IndexCommand = search
         search.deadlineNanoseconds = read.deadline.nanoseconds
         do {
-            let answer: IndexAnswer = try await coordination.reads.places(
-                PlaceRequest(table: table.definition.id, command: search), replicas, context.consistency,
+            let answer: IndexResponse = try await coordination.reads.searchIndex(
+                IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,
                 timeoutMilliseconds: left, trace: context.trace)
             if read.deadline.hasPassed(host.time) { throw timeout }
             return answer

@@ -11,7 +11,7 @@ struct ReadWindow {
     private static let smallestByteLimit = 64 << 10
 
     private(set) var count: Int
-    private var askedCount = 0
+    private var requestedCount = 0
     private var rowCount = 0
 
     /// - Parameter isOpen: whether all parts will be needed, however many rows they have.
@@ -30,13 +30,13 @@ struct ReadWindow {
     ///   - rows: the total number of rows found so far.
     ///   - missing: the number of rows still needed to fill the page.
     mutating func note(parts: Int, rows: Int, missing: Int) {
-        askedCount += parts
+        requestedCount += parts
         rowCount = rows
         guard rowCount > 0 else {
             count = ReadWindow.maximumCount
             return
         }
-        let needed: Double = Double(max(1, missing)) * Double(askedCount) / Double(rowCount)
+        let needed: Double = Double(max(1, missing)) * Double(requestedCount) / Double(rowCount)
         count = needed >= Double(ReadWindow.maximumCount) ? ReadWindow.maximumCount : max(1, Int(needed.rounded(.up)))
     }
 

@@ -42,16 +42,16 @@ package struct Deadline: Sendable {
     }
 
     /// The remaining time if the deadline comes from USING TIMEOUT, otherwise nil.
-    func requestedLeft(_ time: any TimeSource) -> Duration? { isRequested ? left(time) : nil }
+    func requestedRemaining(_ time: any TimeSource) -> Duration? { isRequested ? remaining(time) : nil }
 
     /// The remaining time, or zero if the deadline has passed.
-    package func left(_ time: any TimeSource) -> Duration {
+    package func remaining(_ time: any TimeSource) -> Duration {
         let now: UInt64 = time.monotonicNanoseconds
         return now >= nanoseconds ? .zero : .nanoseconds(Int64(clamping: nanoseconds - now))
     }
 
     /// The remaining milliseconds, for internode messages. Rounded up, so zero means that the deadline has passed.
-    package func leftMilliseconds(_ time: any TimeSource) -> UInt32 {
+    package func remainingMilliseconds(_ time: any TimeSource) -> UInt32 {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < nanoseconds else { return 0 }
         return UInt32(clamping: (nanoseconds - now - 1) / 1_000_000 + 1)

@@ -48,7 +48,7 @@ final class RowGroup {
         guard let value, let last = functionValue, case .call(let function, _)? = plan.grouping.function,
             function.returnType == .decimal
         else { return false }
-        return ComparableForm(.decimal).order(value.span.bytes, last.span.bytes) == 0
+        return ByteComparableEncoding(.decimal).order(value.span.bytes, last.span.bytes) == 0
     }
 
     func add(_ position: CurrentPosition, _ bindings: Bindings) throws {
@@ -56,7 +56,7 @@ final class RowGroup {
         if !isOpen {
             isOpen = true
             for output in plan.outputs {
-                if output.selector.holdsAggregate {
+                if output.selector.containsAggregate {
                     first.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))
                 } else {
                     let value: [UInt8]? = try SelectorEvaluation.value(output.selector, position, bindings, [])
@@ -92,13 +92,13 @@ final class RowGroup {
     }
 
     /// Merges the state of a group that aggregated later rows.
-    func absorb(_ later: RowGroup) throws(CQLError) {
+    func merge(_ later: RowGroup) throws(CQLError) {
         if !isOpen { (isOpen, first) = (true, later.first) }
-        for (state, other) in zip(states, later.states) { try (state as? any DivisibleState)?.absorb(other) }
+        for (state, other) in zip(states, later.states) { try (state as? any MergeableAggregateState)?.merge(other) }
     }
 
     /// Whether subsets of the rows can be aggregated separately and then merged.
-    var isDivisible: Bool { states.allSatisfy { $0 is any DivisibleState } }
+    var isMergeable: Bool { states.allSatisfy { $0 is any MergeableAggregateState } }
 
     /// Returns the group's result row and resets the group.
     func finish(_ bindings: Bindings) throws -> [[UInt8]?] {
@@ -107,7 +107,7 @@ final class RowGroup {
         var values: [[UInt8]?] = []
         var budget: ValueBudget = ValueBudget()
         for (index, output) in plan.outputs.enumerated() {
-            if first.isEmpty, !output.selector.holdsAggregate, !output.selector.columns.isEmpty {
+            if first.isEmpty, !output.selector.containsAggregate, !output.selector.columns.isEmpty {
                 // Without a row the columns are null. An expression that fails on nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
                 try bindings.work.add(0)  // too much work is still an error
@@ -122,10 +122,10 @@ final class RowGroup {
 }
 
 extension CompiledSelector {
-    var holdsAggregate: Bool {
+    var containsAggregate: Bool {
         switch self {
         case .aggregate: true
-        case .call(_, let arguments): arguments.contains(where: \.holdsAggregate)
+        case .call(_, let arguments): arguments.contains(where: \.containsAggregate)
         default: false
         }
     }

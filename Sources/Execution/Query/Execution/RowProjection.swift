@@ -106,7 +106,7 @@ final class RowProjection {
         case .cell: return copyRows(rows, &writer) { _, room in room }
         case .wholeKey where key == nil:
             return copyRows(rows, &writer) { row, room in
-                var room: ReservedRoom = room
+                var room: ReservedBytes = room
                 room.put(Int32(truncatingIfNeeded: row.keyByteCount))
                 room.putKey(row.keyStart, count: row.keyByteCount)
                 return room
@@ -129,7 +129,7 @@ final class RowProjection {
     @inline(__always)
     private func copyRows(
         _ rows: UnsafeBufferPointer<RowBatch.Row>, _ writer: inout ByteWriter,
-        putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
+        putKey: (RowBatch.Row, ReservedBytes) -> ReservedBytes?
     ) -> Int {
         // A constant cell count lets the compiler unroll the loop.
         switch outputs.count &- (leadingKeyCount ?? 0) {
@@ -146,10 +146,10 @@ final class RowProjection {
     @inline(__always)
     private func copyRows(
         _ rows: UnsafeBufferPointer<RowBatch.Row>, of cellCount: Int, _ writer: inout ByteWriter,
-        _ putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
+        _ putKey: (RowBatch.Row, ReservedBytes) -> ReservedBytes?
     ) -> Int {
         let spare: Int = 20 &+ cellCount &* RowProjection.longestStep
-        var room: ReservedRoom = writer.room(for: spare)
+        var room: ReservedBytes = writer.room(for: spare)
         let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- spare)
         let heads = UnsafePointer<UInt64>(self.heads)
         guard let first = rows.baseAddress else { return 0 }
@@ -195,8 +195,8 @@ final class RowProjection {
     /// - Returns: the remaining space, or nil unless the row has exactly the expected cells and all are short.
     @inline(__always)
     private static func copyCells(
-        _ body: UnsafeRawPointer, _ byteCount: Int, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
-    ) -> ReservedRoom? {
+        _ body: UnsafeRawPointer, _ byteCount: Int, _ heads: UnsafePointer<UInt64>, _ room: ReservedBytes
+    ) -> ReservedBytes? {
         guard mayBeCopied(body, byteCount) else { return nil }
         var (cell, room, expected) = (room.place, room, heads)
         room.put(unsafe body + 9, count: byteCount &- 9)
@@ -221,8 +221,8 @@ final class RowProjection {
     /// `room` must have `longestStep` spare bytes per cell.
     @inline(__always)
     private static func copyCells(
-        _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
-    ) -> ReservedRoom? {
+        _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedBytes
+    ) -> ReservedBytes? {
         let (body, byteCount): (UnsafeRawPointer, Int) = unsafe (row.pointee.bodyStart, row.pointee.bodyByteCount &- 9)
         guard UInt(bitPattern: byteCount) <= UInt(bitPattern: count &* (4 + 0x7F)),
             unsafe body.load(as: UInt8.self) <= RowFlags.marker.rawValue
@@ -262,7 +262,7 @@ final class RowProjection {
                 continue
             }
             let value: Value = values[Int(outputs[index].column)]
-            var room: ReservedRoom = writer.room(for: 4 &+ value.byteCount)
+            var room: ReservedBytes = writer.room(for: 4 &+ value.byteCount)
             room.put(Int32(truncatingIfNeeded: value.stamp == stamp ? value.byteCount : -1))
             if value.stamp == stamp { room.put(value.start, count: value.byteCount) }
             writer.take(room)
@@ -274,7 +274,7 @@ final class RowProjection {
     private func writeKey(
         _ index: Int, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ writer: inout ByteWriter
     ) throws(DecodingError) {
-        var room: ReservedRoom = writer.room(for: 20 &+ key.count)
+        var room: ReservedBytes = writer.room(for: 20 &+ key.count)
         if outputs[index].source == .wholeKey {
             room.put(Int32(truncatingIfNeeded: key.count))
             room.put(key)
@@ -299,7 +299,7 @@ final class RowProjection {
     }
 }
 
-extension ReservedRoom {
+extension ReservedBytes {
     /// Most keys are numbers or UUIDs, and two overlapping moves cost less than a call.
     @inline(__always)
     fileprivate mutating func putKey(_ start: UnsafeRawPointer, count: Int) {

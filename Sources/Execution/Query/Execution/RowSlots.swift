@@ -47,7 +47,7 @@ public final class RowSlots {
     /// The columns whose sets and maps an earlier release stored unsorted, as clients sent them.
     private let unordered: [Int]
     /// Whether a column was dropped and added again, so that cells may predate the drop.
-    private let hasReturned: Bool
+    private let hasReaddedColumns: Bool
     private let visibility: ViewVisibility?
     private let needsSecondPass: Bool
 
@@ -61,7 +61,7 @@ public final class RowSlots {
         self.values = Array(repeating: .none, count: columns.count)
         self.keepsWritten = keepsWritten
         self.unordered = columns.indices.filter { columns[$0].mayBeUnordered }
-        self.hasReturned = columns.contains { $0.droppedAt != .min }
+        self.hasReaddedColumns = columns.contains { $0.droppedAt != .min }
         self.visibility = visibility
         self.needsSecondPass = visibility != nil || !unordered.isEmpty
     }
@@ -83,7 +83,7 @@ public final class RowSlots {
         var reader = try RowReader(span)
         if let marker = reader.marker, marker.isLive(at: now) { isLive = true }
         if keepsWritten { try readWritten(span) }
-        if !hasReturned { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
+        if !hasReaddedColumns { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
         while let cell = try reader.next() {
             guard cell.isLive(at: now) else {
                 if cell.seconds >= graceStart(at: now) { tombstoneCount &+= 1 }
@@ -92,7 +92,7 @@ public final class RowSlots {
             guard Int(cell.column) < slotByID.count else { continue }
             let slot: Int = slotByID[Int(cell.column)]
             guard slot >= 0 else { continue }
-            if hasReturned, cell.timestamp <= columns[slot].droppedAt { continue }
+            if hasReaddedColumns, cell.timestamp <= columns[slot].droppedAt { continue }
             isLive = true
             if cell.flags.contains(.path) {
                 try add(cell, slot, span)
@@ -105,8 +105,8 @@ public final class RowSlots {
         }
         closeMultiCell()
         guard needsSecondPass else { return }
-        if let visibility { isLive = try visibility.shows(span, isLive: isLive, now: now) }
-        for slot in unordered where values[slot].hasValue { putInOrder(slot) }
+        if let visibility { isLive = try visibility.isVisible(span, isLive: isLive, now: now) }
+        for slot in unordered where values[slot].hasValue { normalize(slot) }
     }
 
     /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
@@ -163,15 +163,15 @@ public final class RowSlots {
         guard value.hasValue else { return output.write(Int32(-1)) }
         let source: UnsafeRawBufferPointer = value.isAssembled ? assembled.unsafeBytes : row
         require(value.offset &+ value.byteCount <= source.count, "a value lies in its row")
-        var room: ReservedRoom = output.room(for: 4 &+ value.byteCount)
+        var room: ReservedBytes = output.room(for: 4 &+ value.byteCount)
         room.put(Int32(truncatingIfNeeded: value.byteCount))
         if let start = source.baseAddress { room.put(unsafe start + value.offset, count: value.byteCount) }
         output.take(room)
     }
 
-    private func putInOrder(_ slot: Int) {
+    private func normalize(_ slot: Int) {
         let value: UnsafeRawBufferPointer = bytes(slot)
-        let form: ComparableForm = columns[slot].form
+        let form: ByteComparableEncoding = columns[slot].form
         guard !form.isNormal(unsafe RawSpan(_unsafeBytes: value)),
             let normal = try? form.normal(unsafe RawSpan(_unsafeBytes: value))  // otherwise it is returned as stored
         else { return }

@@ -18,7 +18,7 @@ final class ScanAhead: @unchecked Sendable {
     private var parts: [Int: LoopWork<SelectRun?, any Error>] = [:]
     /// The first shard whose scan has not started.
     private var next = 0
-    private let isOver = Atomic(false)
+    private let isCancelled = Atomic(false)
 
     init(_ read: SelectRead, _ command: ReadCommand, _ group: ShardGroup, _ trace: RequestTrace?) {
         self.read = read
@@ -28,7 +28,7 @@ final class ScanAhead: @unchecked Sendable {
     }
 
     /// Starts further shards, based on the page's progress while it is reading `shard`.
-    func look(from shard: Int) {
+    func startShards(from shard: Int) {
         let (run, first): (SelectRun, Token) = (read.run, command.partitions.start.token)
         let last: Int = command.partitions.shards(group.slices).upperBound
         next = max(next, shard + 1)
@@ -37,7 +37,7 @@ final class ScanAhead: @unchecked Sendable {
             covered: first...max(first, group.slices.tokens(of: shard).lowerBound, run.reachedToken),
             rowCount: run.rowCount, byteCount: run.rows.count, missingRowCount: run.missingRowCount)
         while next <= last,
-            forecast.takesAll(
+            forecast.includesAll(
                 of: group.slices.tokens(of: next).clamped(to: first...command.partitions.end.token),
                 byteLimit: SelectRun.partByteCount)
         {
@@ -45,7 +45,7 @@ final class ScanAhead: @unchecked Sendable {
             let part: SelectRun = run.makePart()
             parts[next] = group.start(on: next) { [self] executor in
                 let isCut: Bool = try await executor.reader.fill(part, of: read, command, trace) {
-                    if isOver.load(ordering: .relaxed) { throw CancellationError() }
+                    if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
                 }
                 return isCut || part.isDone ? nil : part
             }
@@ -55,12 +55,12 @@ final class ScanAhead: @unchecked Sendable {
 
     /// Adds all rows of a shard to the page. Returns false if the shard has to be read in order instead. That includes
     /// failures, which may be beyond the end of the page and otherwise recur.
-    func take(_ shard: Int) async throws -> Bool {
+    func appendRows(_ shard: Int) async throws -> Bool {
         guard let part = try? await parts.removeValue(forKey: shard)?.value(), part.rowCount < read.run.missingRowCount
         else { return false }
-        return try read.run.take(part, isCut: false)
+        return try read.run.append(part, isCut: false)
     }
 
     /// Cancels the scans of shards that the page did not reach.
-    func end() { isOver.store(true, ordering: .relaxed) }
+    func cancel() { isCancelled.store(true, ordering: .relaxed) }
 }

@@ -13,7 +13,7 @@ struct ScanForecast {
     let missingRowCount: Int
 
     /// Returns whether the page will probably include all rows of a later token range, and they fit in `byteLimit`.
-    func takesAll(of tokens: ClosedRange<Token>, byteLimit: Int) -> Bool {
+    func includesAll(of tokens: ClosedRange<Token>, byteLimit: Int) -> Bool {
         let width: Double = ScanForecast.width(covered.lowerBound, covered.upperBound)
         // Add one row: even if none was found, the next may be just ahead.
         let expected: Double = Double(rowCount + 1) * ScanForecast.width(covered.upperBound, tokens.upperBound) / width

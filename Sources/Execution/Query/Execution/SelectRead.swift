@@ -15,8 +15,8 @@ final class SelectRead: @unchecked Sendable {
     /// Whether the entire result has been read.
     var isComplete = false
     /// Whether a scan may, and does, read the local replica without pages and digests if its level allows.
-    var mayScanOwnCopy = false
-    var scansOwnCopy = false
+    var mayScanLocalReplica = false
+    var scansLocalReplica = false
     private let plan: SelectPlan
     private let isResuming: Bool
     /// The statement's LIMIT. Each run of a hybrid search keeps more rows.
@@ -60,7 +60,7 @@ final class SelectRead: @unchecked Sendable {
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
         if plan.best != nil || !plan.textCalls.isEmpty, byText == nil {
-            bindings.texts = try StatementTexts(plan, bindings)
+            bindings.texts = try TextSearchState(plan, bindings)
         }
         var ranking: RowRanking? = try plan.nearest.map { .nearest(try $0.vector(bindings), $0.index.column) }
         if byText == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
@@ -180,7 +180,7 @@ final class SelectRead: @unchecked Sendable {
     }
 
     /// Replaces the commands to read, and keeps the rows collected so far.
-    func begin(_ commands: [ReadCommand], endsInside: Bool) {
+    func setCommands(_ commands: [ReadCommand], endsInside: Bool) {
         self.commands = commands
         self.endsInside = endsInside
     }
@@ -204,7 +204,7 @@ final class SelectRead: @unchecked Sendable {
         guard case .range = commands[place].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
             return false
         }
-        return !run.isInsidePartition && run.group?.isDivisible ?? false
+        return !run.isInsidePartition && run.group?.isMergeable ?? false
     }
 
     /// Returns whether a command is a range whose shards can be scanned independently.
@@ -234,7 +234,7 @@ final class SelectRead: @unchecked Sendable {
         if plan.callsUserFunctions, deadline.hasPassed(host.time) { throw timeout }
         while true {
             #if PLANTS
-            if Plant.isOn(.cancelReturnsPartialResult), cancellation?.isCancelled == true { return false }
+            if InjectedBug.isEnabled(.cancelReturnsPartialResult), cancellation?.isCancelled == true { return false }
             #endif
             try cancellation?.check()
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
@@ -242,16 +242,16 @@ final class SelectRead: @unchecked Sendable {
             case .finished, .pageIsFull:
                 noteEnd(of: cursor, run, rowCount, tombstoneCount)
                 // Yield if the last row was expensive, because the next cursor may follow immediately.
-                if run.takeWorkSteps() >= SelectRun.stepsInATurn { await Task.yield() }
+                if run.takeWorkSteps() >= SelectRun.stepsPerYield { await Task.yield() }
                 return progress == .pageIsFull
-            case .pausing:
+            case .yielding:
                 try beforeWaiting()
                 if deadline.hasPassed(host.time) { throw timeout }
                 await Task.yield()
             case .blocked:
                 try beforeWaiting()
                 let lent = LentCursor(cursor: cursor)
-                let loaded: Bool? = try await host.within(deadline.left(host.time), on: loop, "read") {
+                let loaded: Bool? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
                     try await lent.cursor.load()
                     return true
                 }
@@ -261,13 +261,13 @@ final class SelectRead: @unchecked Sendable {
     }
 
     private func noteEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {
-        cursor.noteEnd(rows: run.rowCount - rowCount, tombstones: run.tombstoneCount - tombstoneCount)
+        cursor.recordCompletion(rows: run.rowCount - rowCount, tombstones: run.tombstoneCount - tombstoneCount)
     }
 
     /// Waits until the commit log is durable up to `position`. No client may see the data before that.
     func waitUntilDurable(_ position: LogPosition, in replica: ReplicaShard) async throws {
         if replica.store.log.acknowledgeable >= position { return }
-        let isDurable: Bool? = try await host.within(deadline.left(host.time), on: replica.store.loop, "read") {
+        let isDurable: Bool? = try await host.within(deadline.remaining(host.time), on: replica.store.loop, "read") {
             try await replica.waitUntilDurable(position)
             return true
         }

@@ -9,9 +9,9 @@ extension SelectRun {
     /// Consumes the cursor's next batch. Returns nil if the read continues.
     ///
     /// - Parameter stepCount: increased by the approximate cost of the batch, in cursor steps.
-    func takeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
+    func consumeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
-        try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : batchRowLimit, now: now)
+        try cursor.fill(batch, limit: plan.returnsEveryRow ? missingRowCount : batchRowLimit, now: now)
         var left: UnsafeBufferPointer<RowBatch.Row> = batch.rows
         batchSchedule.noteAttempt(rowCount: left.count)
         while let first = left.first {
@@ -22,7 +22,7 @@ extension SelectRun {
             } else if partition.isSkipped {
                 break
             }
-            if let count = sieve?.countUnwanted(left), count > 0 {
+            if let count = prefilter?.countRejected(left), count > 0 {
                 partition.noteRow()
                 if group != nil { tombstones.countAggregatedRows(count) }
                 if batch.arePartitions { partition.notePrefiltered(upTo: Token(ofKey: left[count - 1].key.bytes)) }
@@ -31,11 +31,11 @@ extension SelectRun {
                 continue
             }
             let start: Int = rows.count
-            let count: Int = try takeTogether(left, arePartitions: batch.arePartitions)
+            let count: Int = try consumeInBulk(left, arePartitions: batch.arePartitions)
             if count == 0, batch.arePartitions {
                 try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
             }
-            let goesOn: Bool = count > 0 ? !isFull && !isDone : try takeRow(first.clustering, first.body, cursor)
+            let goesOn: Bool = count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
             guard goesOn else { return isDone ? .finished : .pageIsFull }
             stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeWorkSteps()
             left = UnsafeBufferPointer(rebasing: left[max(1, count)...])
@@ -46,12 +46,12 @@ extension SelectRun {
     /// Resets the work meter and returns its cost in steps. A batch cannot yield, so an expensive row disables batches.
     func takeWorkSteps() -> Int {
         let count: Int = bindings.work.reset() >> 13
-        if count >= SelectRun.stepsInATurn { batchSchedule.disable() }
+        if count >= SelectRun.stepsPerYield { batchSchedule.disable() }
         return count
     }
 
     /// Consumes the leading rows that need no per-row processing, and returns their number.
-    private func takeTogether(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
+    private func consumeInBulk(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
         var count = 0
         if let group {
             guard plan.countsEveryRow, group.isOpen else { return 0 }

@@ -29,7 +29,7 @@ extension SelectRun {
     }
 
     /// Appends the rows of a partial run. Returns false, and appends nothing, if they do not fit.
-    func take(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
+    func append(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
         guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= SelectRun.maximumByteCount
         else { return false }
         beginCommand()
@@ -43,10 +43,10 @@ extension SelectRun {
     }
 
     /// Merges the aggregate state of a run whose rows follow those of this run.
-    func absorb(_ part: SelectRun) throws(CQLError) {
+    func mergeAggregates(_ part: SelectRun) throws(CQLError) {
         tombstones.add(part.tombstoneCount)
         guard let later = part.group, later.isOpen else { return }
-        try group?.absorb(later)
+        try group?.merge(later)
         last.set(part.last.key.unsafeBytes, part.last.clustering.unsafeBytes)
     }
 

@@ -13,7 +13,7 @@ package final class SelectRun: @unchecked Sendable {
     package enum Progress {
         case finished, blocked, pageIsFull
         /// More remains, but the caller must yield to the event loop.
-        case pausing
+        case yielding
     }
 
     let plan: SelectPlan
@@ -38,8 +38,8 @@ package final class SelectRun: @unchecked Sendable {
     private(set) lazy var batchRowLimit: Int = plan.batchRowLimit
     /// Set if every live row is returned and its columns need no transformation.
     private(set) lazy var projection: RowProjection? =
-        plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
-    private(set) lazy var sieve: RowSieve? = RowSieve(plan.restrictions.filters, bindings)
+        plan.returnsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
+    private(set) lazy var prefilter: RowPrefilter? = RowPrefilter(plan.restrictions.filters, bindings)
     /// Not lazy, because several shards read it concurrently for their partial runs.
     let filters: PreparedFilters
     /// The cost of text analysis since the last yield, in steps.
@@ -55,7 +55,7 @@ package final class SelectRun: @unchecked Sendable {
     /// The largest result of one page, in bytes.
     static let maximumByteCount = 256 << 20
     /// The number of cursor steps between yields to the event loop: well below 0.1 ms of work for small rows.
-    static var stepsInATurn: Int { internalLimit(128, small: 7) }
+    static var stepsPerYield: Int { internalLimit(128, small: 7) }
 
     init(
         plan: SelectPlan, bindings: Bindings, ranking: RowRanking? = nil, limit: Int, perPartitionLimit: Int,
@@ -91,7 +91,7 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     /// Releases the memory that large rows needed, in a run that is kept for reuse.
-    func forgetRows() {
+    func releaseRowMemory() {
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         held.hold(key: nothing, staticRow: nothing)
         position.statics.clear()
@@ -113,10 +113,10 @@ package final class SelectRun: @unchecked Sendable {
     package func drive(_ cursor: ReadCursor, endsInside: Bool = false) throws -> Progress {
         var stepCount = 0
         analysisStepCount = 0
-        while stepCount &+ analysisStepCount < SelectRun.stepsInATurn {
+        while stepCount &+ analysisStepCount < SelectRun.stepsPerYield {
             stepCount &+= 1
             if batchSchedule.isDue, !partition.isSuspended, resumedKey == nil, batchRowLimit > 0 {
-                if let end = try takeBatch(from: cursor, &stepCount) { return end }
+                if let end = try consumeBatch(from: cursor, &stepCount) { return end }
                 continue
             }
             batchSchedule.countStep()
@@ -138,12 +138,12 @@ package final class SelectRun: @unchecked Sendable {
                 stepCount &+= partitionStepCount &+ takeWorkSteps()
             case .row:
                 let start: Int = rows.count
-                if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
+                if try !consumeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
                 // A large result, such as the digits of a huge number, took long to compute.
                 stepCount &+= (rows.count &- start) >> 12 &+ takeWorkSteps()
             }
         }
-        return .pausing
+        return .yielding
     }
 
     /// The number of rows to ask for in one request.
@@ -188,14 +188,14 @@ package final class SelectRun: @unchecked Sendable {
         if partition.isSkipped { cursor.skipPartition() } else { noteRanges(of: cursor) }
     }
 
-    private func passPartition(_ cursor: ReadCursor) {
+    private func skipPartition(_ cursor: ReadCursor) {
         partition.skip()
         rangesAhead = []
         cursor.skipPartition()
     }
 
     /// Discards the rows buffered for sorting and their tombstone counts, because they will be read again.
-    func forgetKept() {
+    func discardSortBuffer() {
         sortBuffer = SortBuffer()
         tombstones.reset()
     }
@@ -207,7 +207,7 @@ package final class SelectRun: @unchecked Sendable {
     var needsNoMoreOfPartition: Bool { partition.isSuspended && (partition.isSkipped || limits.isPartitionDone) }
 
     /// Processes one row. Returns false if the page is full or the limit is reached.
-    func takeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
+    func consumeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
         -> Bool
     {
         try position.enterRow(clustering: clustering, row: row, now: now)
@@ -220,19 +220,19 @@ package final class SelectRun: @unchecked Sendable {
             if tombstones.checksEachRow { try tombstoneLimit.check(tombstones.pageCount) }
         }
         guard position.regulars.isLive else {
-            _ = cursor.passDead(at: now)
+            _ = cursor.skipDeadRows(at: now)
             return true
         }
         if group != nil { tombstones.countAggregatedRows(1) }
         partition.noteRow()
-        guard try passes() else { return true }
+        guard try matchesFilters() else { return true }
         if limits.isPartitionDone {
-            passPartition(cursor)
+            skipPartition(cursor)
             return true
         }
         if plan.isDistinct, group == nil {
             try emit()
-            passPartition(cursor)
+            skipPartition(cursor)
             return !isFull && !isDone
         }
         if let group {
@@ -240,13 +240,13 @@ package final class SelectRun: @unchecked Sendable {
                 if group.isOpen { try emitGroup(group) }
                 if isFull || isDone { return false }
                 if limits.isPartitionDone {
-                    passPartition(cursor)
+                    skipPartition(cursor)
                     return true
                 }
             }
             try add(to: group)
             // With DISTINCT, a partition counts as one row.
-            if plan.isDistinct { passPartition(cursor) }
+            if plan.isDistinct { skipPartition(cursor) }
             return true
         }
         try emit()
@@ -265,7 +265,7 @@ package final class SelectRun: @unchecked Sendable {
             return
         }
         position.leaveRow()
-        guard try passes() else { return }
+        guard try matchesFilters() else { return }
         if let group {
             try add(to: group)
             if plan.groupColumnCount > 0 { try emitGroup(group) }
@@ -274,17 +274,17 @@ package final class SelectRun: @unchecked Sendable {
         }
     }
 
-    private func passes() throws -> Bool {
+    private func matchesFilters() throws -> Bool {
         var words: AnalyzedFilter.RowWords = []
         for (place, filter) in plan.restrictions.filters.enumerated() {
             let value: [UInt8]? = try position.array(filter.column, bindings.work)
             if let value, let analyzed = filters.analyzed(at: place) {
                 analysisStepCount &+= value.count >> 7
-                guard try analyzed.admits(value, &words) else { return false }
+                guard try analyzed.matches(value, &words) else { return false }
             } else if let value, let membership = filters.membership(at: place) {
-                guard membership.admits(value) else { return false }
+                guard membership.matches(value) else { return false }
             } else {
-                guard try filter.admits(value, bindings) else { return false }
+                guard try filter.matches(value, bindings) else { return false }
             }
         }
         return true
@@ -326,14 +326,14 @@ package final class SelectRun: @unchecked Sendable {
                 if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
             }
         }
-        if let rank { return try keep(from: start, order: rank) }
-        if plan.sortsRows { return try keep(from: start, order: rowOrder()) }
+        if let rank { return try bufferForSorting(from: start, order: rank) }
+        if plan.sortsRows { return try bufferForSorting(from: start, order: rowOrder()) }
         try countRow()
         mark()
     }
 
     /// Moves the row that was just written from the result to the sort buffer.
-    private func keep(from start: Int, order: [UInt8]) throws {
+    private func bufferForSorting(from start: Int, order: [UInt8]) throws {
         let bytes = rows.withUnsafeBytes { [UInt8](UnsafeRawBufferPointer(rebasing: $0[start...])) }
         rows.truncate(to: start)
         sortBuffer.append(order: order, bytes: bytes)
@@ -389,7 +389,7 @@ package final class SelectRun: @unchecked Sendable {
     private func emitGroup(_ group: RowGroup) throws {
         let start: Int = rows.count
         for value in try group.finish(bindings) { SelectRun.write(value, to: &rows) }
-        if plan.sortsRows { return try keep(from: start, order: group.order) }
+        if plan.sortsRows { return try bufferForSorting(from: start, order: group.order) }
         try countRow()
     }
 

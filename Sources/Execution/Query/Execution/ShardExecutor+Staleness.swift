@@ -12,23 +12,23 @@ extension ShardExecutor {
     }
 
     /// Rejects a write, because it might be encoded for columns that no longer exist.
-    func refuseWriteIfStale(_ context: RequestContext) throws(CQLError) {
-        if let staleness = context.staleness { throw ShardExecutor.refusal(staleness) }
+    func rejectWriteIfStale(_ context: RequestContext) throws(CQLError) {
+        if let staleness = context.staleness { throw ShardExecutor.staleMetadataError(staleness) }
     }
 
     /// Rejects a statement that a revoked permission might authorize. Drivers can still read the system tables that
     /// describe the cluster, so they can find another node.
-    func refuseAccessIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
+    func rejectAccessIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
         guard let staleness = context.staleness, staleness.affectsAccess, context.login != nil else { return }
         switch statement.plan {
         case .use: return
         case .select(let plan) where plan.table.isComputed && plan.table.keyspace == "system": return
-        default: throw ShardExecutor.refusal(staleness)
+        default: throw ShardExecutor.staleMetadataError(staleness)
         }
     }
 
     /// Drivers respond to OVERLOADED by trying the next node.
-    private static func refusal(_ staleness: StaleMetadata) -> CQLError {
+    private static func staleMetadataError(_ staleness: StaleMetadata) -> CQLError {
         .overloaded(message: "The request was refused, because this node \(staleness.reason). Use another node.")
     }
 }

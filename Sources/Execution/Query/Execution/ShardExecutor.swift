@@ -87,14 +87,14 @@ public final class ShardExecutor: @unchecked Sendable {
         self.writer = ShardWriter(
             index: index, store: store, host: host, limits: node.limits, group: group, coordination: coordination,
             proxy: proxy, configuration: configuration, identifiers: identifiers)
-        group.coordination.transactions.sweeper.take(limits.timeouts.paxos(requested: nil))
-        take(node.limits.guardrails)
+        group.coordination.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
+        configure(node.limits.guardrails)
     }
 
     /// Sets the timeouts for subsequent requests.
-    package func take(_ timeouts: RequestTimeouts) {
+    package func configure(_ timeouts: RequestTimeouts) {
         configuration.timeouts = timeouts
-        group.coordination.transactions.sweeper.take(timeouts.paxos(requested: nil))
+        group.coordination.transactions.sweeper.configure(timeouts.paxos(requested: nil))
         replica.setTimeouts(write: timeouts.write, counterWrite: timeouts.counterWrite)
         readTimeoutMilliseconds = UInt32(clamping: timeouts.read.clampedNanoseconds / 1_000_000)
         writeTimeoutMilliseconds = UInt32(clamping: timeouts.write.clampedNanoseconds / 1_000_000)
@@ -121,7 +121,7 @@ public final class ShardExecutor: @unchecked Sendable {
                     "Invalid amount of bind variables: expected \(statement.markers.columns.count), got \(values.count)"
             )
         }
-        try refuseAccessIfStale(statement, context)
+        try rejectAccessIfStale(statement, context)
         // A later USE does not change what a prepared statement refers to.
         let keyspace: String? = statement.keyspace ?? context.keyspace
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)
@@ -159,7 +159,7 @@ public final class ShardExecutor: @unchecked Sendable {
         case .schema(let change):
             return try await changeSchema(change, in: keyspace, context)
         case .backup(let plan):
-            try plan.check(BackupRights(context.login?.actor))
+            try plan.check(BackupAuthorizer(context.login?.principal))
             return try await node.runBackup.value(plan, context)
         case .nothing: return .void
         case .unavailable(_, let refusal): throw refusal
@@ -176,7 +176,7 @@ public final class ShardExecutor: @unchecked Sendable {
     {
         var context: RequestContext = context
         if let bytes = try batch.timestamp?.evaluate(bindings(values, context)).bytes {
-            for plan in batch.plans { try plan.table.checkTakesTimestamps() }
+            for plan in batch.plans { try plan.table.checkAcceptsTimestamps() }
             context.timestamp = try WriteTimes.timestamp(bytes.span.bytes)
         }
         return try await modify(batch.plans.map { ($0, values) }, kind: batch.kind, context)
@@ -187,11 +187,11 @@ public final class ShardExecutor: @unchecked Sendable {
         _ statements: [(plan: ModificationPlan, values: [TermValue])], kind: BatchStatement.Kind?,
         _ context: RequestContext
     ) async throws -> QueryResult {
-        try refuseWriteIfStale(context)
+        try rejectWriteIfStale(context)
         if let kind { try BatchRules.check(kind, statements.map(\.plan), hasTimestamp: false) }
         let isConditional: Bool = statements.contains { $0.plan.condition.isPresent }
         var works: [PartitionWork] = []
-        defer { if let kind { requests.noteBatch(kind.statisticsPlace, partitions: works.count) } }
+        defer { if let kind { requests.noteBatch(kind.statisticsIndex, partitions: works.count) } }
         var warnings: [String] = []
         if isGuarded {
             warnings = try admitWrites(statements, kind, isConditional: isConditional, context, into: &works)
@@ -205,7 +205,7 @@ public final class ShardExecutor: @unchecked Sendable {
         _ change: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
         let changes: any SchemaStatements = node.schemaChanges
-        let creator: Actor? = context.login?.actor
+        let creator: Principal? = context.login?.principal
         let guardrails: SchemaGuardrails = SchemaGuardrails(self.guardrails(for: context.login))
         defer { for violation in guardrails.lastCheck.violations { node.guardrails.record(violation) } }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "schema change") {
@@ -221,7 +221,7 @@ public final class ShardExecutor: @unchecked Sendable {
     private func changeAccess(
         _ statement: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
-        guard let actor = context.login?.actor, let changes = node.roleChanges else { throw Actor.anonymous }
+        guard let actor = context.login?.principal, let changes = node.roleChanges else { throw Principal.anonymous }
         if let rows = try changes.list(statement, by: actor, keyspace: keyspace, catalog.schema) { return rows }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "change of roles") {
             try await changes.apply(statement, by: actor, keyspace: keyspace)

@@ -24,7 +24,7 @@ public final class ShardGroup: @unchecked Sendable {
         self.host = host
         self.coordination = coordination
         self.slices = ShardSlices(count: engine.shards.count)
-        coordination.tables.take(catalog.replications)
+        coordination.tables.replaceAll(catalog.replications)
         self.executors = engine.shards.enumerated().map { index, store in
             ShardExecutor(
                 index: index, store: store, host: host, node: node, group: self, catalog: catalog,
@@ -90,22 +90,22 @@ public final class ShardGroup: @unchecked Sendable {
     /// Installs a new catalog on each shard in turn, and returns when all have it.
     package func publish(_ catalog: Catalog) async throws {
         try await coordination.prepare(for: catalog.schema)
-        coordination.tables.take(catalog.replications)
+        coordination.tables.replaceAll(catalog.replications)
         for shard in executors.indices {
-            try await run(on: shard) { executor in executor.take(catalog) }
+            try await run(on: shard) { executor in executor.install(catalog) }
         }
     }
 }
 
 extension ShardExecutor {
     /// Switches to a new catalog and evicts the statements that are invalid under it.
-    func take(_ catalog: Catalog) {
+    func install(_ catalog: Catalog) {
         configuration.catalog = catalog
         replica.updateWriteStages(for: catalog.schema)
         replica.reachSchema(epoch: catalog.epoch)
-        placements.forget()
-        fastStatements.forget()
-        texts.forget()
-        statements.keepOnly { $0.holds(in: catalog) }
+        placements.removeAll()
+        fastStatements.removeAll()
+        texts.removeAll()
+        statements.keepOnly { $0.isValid(in: catalog) }
     }
 }

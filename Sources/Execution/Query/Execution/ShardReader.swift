@@ -71,11 +71,11 @@ final class ShardReader: @unchecked Sendable {
             try read.run.finish()
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
-        read.mayScanOwnCopy = trustsOwnCopy && plan.isScan && context.trace == nil && store.log.failure == nil
+        read.mayScanLocalReplica = trustsOwnCopy && plan.isScan && context.trace == nil && store.log.failure == nil
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         do {
-            try await carryOut(read, plan, bindings, context)
-        } catch is StorageError where read.scansOwnCopy {
+            try await execute(read, plan, bindings, context)
+        } catch is StorageError where read.scansLocalReplica {
             return try await select(asked, values, context, text: text, trustsOwnCopy: false)
         } catch {
             if TombstoneReport.isCause(of: error) {
@@ -101,12 +101,12 @@ final class ShardReader: @unchecked Sendable {
         return !TokenRanges(before.ranges(of: local)).subtracting(TokenRanges(now.ranges(of: local))).isEmpty
     }
 
-    private func carryOut(
+    private func execute(
         _ read: SelectRead, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
     ) async throws {
         if plan.table.isComputed {
             var estimates: [SizeEstimate] = []
-            if SystemKeyspaceTables.holdsEstimates(plan.table.definition) {
+            if SystemKeyspaceTables.isEstimatesTable(plan.table.definition) {
                 estimates = try await SizeEstimator(view: coordination.view, group: group)
                     .estimates(read.commands, of: plan.table, in: configuration.catalog.schema)
             }
@@ -130,8 +130,8 @@ final class ShardReader: @unchecked Sendable {
 
     private func liveRows(
         of table: CompiledTable, _ commands: [ReadCommand], _ context: RequestContext
-    ) async throws -> [LiveViews.Row] {
-        guard LiveViews.contains(table.keyspace, table.name) else { return [] }
+    ) async throws -> [NodeStateTables.Row] {
+        guard NodeStateTables.contains(table.keyspace, table.name) else { return [] }
         switch table.name {
         case RunningStatementsTable.definition.name:
             return try await RunningStatementsTable(group: group, context: context).rows()
@@ -144,13 +144,13 @@ final class ShardReader: @unchecked Sendable {
     /// Reads one page of stored rows.
     private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
-        if let placed, read.mayScanOwnCopy {
-            read.scansOwnCopy = placed.allSatisfy { $0.plan.isReadHere(at: context.consistency) }
+        if let placed, read.mayScanLocalReplica {
+            read.scansLocalReplica = placed.allSatisfy { $0.plan.isReadHere(at: context.consistency) }
         }
-        if var parts = placed, !read.scansOwnCopy {
+        if var parts = placed, !read.scansLocalReplica {
             if read.commands.count == 1 { parts = try proxy.joined(parts, of: plan.table, context.consistency) }
             if read.endsInside, let last = parts.indices.last { parts[last].endsInside = true }
-            return try await ReplicaReading(proxy, read, plan, context).run(parts)
+            return try await ReplicaPageRead(proxy, read, plan, context).run(parts)
         }
         context.trace?.addRead(read.commands, of: plan.table)
         defer { context.trace?.addRows(live: read.run.rowCount, tombstones: read.run.tombstoneCount) }
@@ -181,7 +181,7 @@ final class ShardReader: @unchecked Sendable {
     func read(
         _ commands: [ReadCommand], endsInside: Bool, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext
     ) async throws {
-        read.begin(commands, endsInside: endsInside)
+        read.setCommands(commands, endsInside: endsInside)
         try await readStored(read, plan, context)
         read.isComplete = false
     }
@@ -197,15 +197,15 @@ final class ShardReader: @unchecked Sendable {
         read.run.beginCommand()
         let ahead: ScanAhead? =
             shards.count > 1 && read.canScanByShard(command) ? ScanAhead(read, command, group, trace) : nil
-        defer { ahead?.end() }
+        defer { ahead?.cancel() }
         for shard in shards {
             if shard > shards.lowerBound, let ahead {
-                ahead.look(from: shard)
-                if try await ahead.take(shard) { continue }
+                ahead.startShards(from: shard)
+                if try await ahead.appendRows(shard) { continue }
             }
             @Sendable func fill(_ executor: ShardExecutor) async throws -> Bool {
                 try await executor.reader.fill(read.run, of: read, command, trace, endsInside: endsInside) {
-                    ahead?.look(from: shard)
+                    ahead?.startShards(from: shard)
                 }
             }
             if shard != index { trace?.add("Reading from shard \(shard)") }
@@ -234,13 +234,13 @@ final class ShardReader: @unchecked Sendable {
         {
             parts += found
         }
-        parts.sort { $0.place < $1.place }
+        parts.sort { $0.commandIndex < $1.commandIndex }
         for part in parts {
             // Tombstones after the last needed row must not count.
             let mayOvercount: Bool = part.run.tombstoneCount > 0 && part.run.rowCount >= read.run.missingRowCount
-            if try read.run.take(part.run, isCut: part.isCut || mayOvercount) {
+            if try read.run.append(part.run, isCut: part.isCut || mayOvercount) {
                 if read.run.isPageFull || read.run.isDone { return true }
-            } else if try await readInOrder(read, read.commands[part.place], nil) {
+            } else if try await readInOrder(read, read.commands[part.commandIndex], nil) {
                 return true
             }
         }
@@ -256,12 +256,12 @@ final class ShardReader: @unchecked Sendable {
         let found: [(shard: Int, parts: [PartitionPart])] = try await group.run(
             group.executors.indices.map { shards.contains($0) ? [place] : [] }, from: index
         ) { executor, places in (executor.index, try await executor.reader.readParts(read, plan, places, trace)) }
-        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) { try read.run.absorb(part.run) }
+        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) { try read.run.mergeAggregates(part.run) }
     }
 
     /// The partial result of one partition or one shard.
     private struct PartitionPart: Sendable {
-        let place: Int
+        let commandIndex: Int
         let run: SelectRun
         /// Whether the partition has more rows than the page can use.
         let isCut: Bool
@@ -273,7 +273,7 @@ final class ShardReader: @unchecked Sendable {
         guard let table = store.table(plan.table.definition.id) else {
             throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
         }
-        trace?.addFiles(places.map { read.commands[$0] }, of: table)
+        trace?.addSSTables(places.map { read.commands[$0] }, of: table)
         var parts: [PartitionPart] = []
         for place in places {
             let run: SelectRun = read.run.makePart()
@@ -285,11 +285,11 @@ final class ShardReader: @unchecked Sendable {
                 if plan.isAggregate { throw error }
                 // The cause may be beyond the end of the page. If not, the sequential read fails too.
                 let unread: ArraySlice<Int> = places.dropFirst(parts.count)
-                return parts + unread.map { PartitionPart(place: $0, run: read.run.makePart(), isCut: true) }
+                return parts + unread.map { PartitionPart(commandIndex: $0, run: read.run.makePart(), isCut: true) }
             }
             try await waitUntilDurable(read, cursor.lastPosition)
             // A truncated part is read again, so drop its rows, which may be very large.
-            parts.append(PartitionPart(place: place, run: isCut ? read.run.makePart() : run, isCut: isCut))
+            parts.append(PartitionPart(commandIndex: place, run: isCut ? read.run.makePart() : run, isCut: isCut))
         }
         return parts
     }
@@ -303,7 +303,7 @@ final class ShardReader: @unchecked Sendable {
         guard let table = store.table(plan.table.definition.id) else {
             throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
         }
-        trace?.addFiles([command], of: table)
+        trace?.addSSTables([command], of: table)
         let cursor: ReadCursor = table.cursor(command)
         let isFull: Bool = try await read.drive(
             run, cursor, on: loop, endsInside: endsInside, beforeWaiting: beforeWaiting)

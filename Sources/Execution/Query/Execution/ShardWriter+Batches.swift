@@ -20,9 +20,9 @@ extension ShardWriter {
         guard byteCount <= limit else { throw StorageError.tooLarge(byteCount: byteCount, limit: limit) }
         do {
             try await coordination.batches.write(
-                writes, level, ticket: ticket, timeoutMilliseconds: max(1, deadline.leftMilliseconds(host.time)),
+                writes, level, ticket: ticket, timeoutMilliseconds: max(1, deadline.remainingMilliseconds(host.time)),
                 trace: trace)
-        } catch { throw coordination.view.told(error) }
+        } catch { throw coordination.view.translated(error) }
     }
 
     /// Encodes a batch's mutations. Those that need a read-before-write are encoded on their partition's shard.

@@ -46,15 +46,15 @@ extension ShardWriter {
     {
         trace?.add("Determining Paxos participants")
         let shard: Int = group.slices.shard(of: work.token)
-        if shard == index { return try await decideHere(work, isBatch: isBatch, levels, trace) }
+        if shard == index { return try await decideOnShard(work, isBatch: isBatch, levels, trace) }
         return try await group.run(on: shard) { executor in
-            try await executor.writer.decideHere(work, isBatch: isBatch, levels, trace)
+            try await executor.writer.decideOnShard(work, isBatch: isBatch, levels, trace)
         }
     }
 
     /// Evaluates the conditions and writes if all hold, serialized with the partition's other lightweight transactions.
     /// Runs on the partition's shard.
-    private func decideHere(
+    private func decideOnShard(
         _ work: PartitionWork, isBatch: Bool, _ levels: DecisionLevels, _ trace: RequestTrace?
     ) async throws -> QueryRows {
         let id: UUID = work.table.definition.id
@@ -96,7 +96,7 @@ extension ShardWriter {
                 ).encoded(after: found)
                 try checkSize(mutation, work.key)
                 guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: levels.schemaEpoch) else {
-                    throw coordination.view.refusal(.staleSchema, work.table, .compareAndSet, levels.serial)
+                    throw coordination.view.rejectionError(.staleSchema, work.table, .compareAndSet, levels.serial)
                 }
                 written = mutation
                 if !mutation.isEmpty, let stamper = stamper(of: work) {
@@ -136,6 +136,6 @@ extension StoredPartition {
     init(_ pages: [MergedPage]) throws {
         self.init()
         // Pages are in memory, so their cursors never block.
-        for page in pages { _ = try take(page.cursor(isReversed: false)) }
+        for page in pages { _ = try consume(page.cursor(isReversed: false)) }
     }
 }

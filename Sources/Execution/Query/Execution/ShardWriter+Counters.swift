@@ -12,12 +12,12 @@ extension ShardWriter {
     func writeCounters(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
-        try checkWriters(works, level)
+        try checkLiveReplicas(works, level)
         guard let first = works.first else { return }
-        if works.count == 1, areHere(works) { return try await count(first, level, deadline, trace) }
+        if works.count == 1, areOnThisShard(works) { return try await updateCounters(first, level, deadline, trace) }
         let required: Int = try placements.replicaPlan(of: first.table, first.token).writeRule(level).needed
         let outcomes: [[CQLError?]] = try await group.run(byShard(works), from: index) { executor, works in
-            await executor.writer.countHere(works, level, deadline, trace)
+            await executor.writer.updateCountersOnShard(works, level, deadline, trace)
         }
         if let failure = ShardWriter.counterFailure(outcomes.flatMap { $0 }, level, required: required) {
             throw failure
@@ -43,18 +43,18 @@ extension ShardWriter {
     }
 
     /// Updates counters in this shard's partitions. Returns the error of each partition, or nil for success.
-    private func countHere(
+    private func updateCountersOnShard(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async -> [CQLError?] {
         if works.count == 1 {
             do {
-                try await count(works[0], level, deadline, trace)
+                try await updateCounters(works[0], level, deadline, trace)
                 return [nil]
             } catch { return [coordination.view.clientError(error)] }
         }
         let counts: [LoopWork<Void, any Error>] = works.map { work in
             LoopWork("count in a partition", on: loop, of: host) { [self] in
-                try await count(work, level, deadline, trace)
+                try await updateCounters(work, level, deadline, trace)
             }
         }
         var outcomes: [CQLError?] = []
@@ -82,7 +82,7 @@ extension ShardWriter {
         }
     }
 
-    private func count(
+    private func updateCounters(
         _ work: PartitionWork, _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
         guard store.table(work.table.definition.id) != nil else {
@@ -97,8 +97,8 @@ extension ShardWriter {
         let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
         do {
             try await coordination.counters.write(
-                deltas, plan, level, timeoutMilliseconds: max(1, deadline.leftMilliseconds(host.time)),
+                deltas, plan, level, timeoutMilliseconds: max(1, deadline.remainingMilliseconds(host.time)),
                 incarnation: work.table.definition.incarnation, trace: trace)
-        } catch { throw coordination.view.told(error) }
+        } catch { throw coordination.view.translated(error) }
     }
 }

@@ -11,7 +11,7 @@ extension ShardWriter {
     /// Refuses to assign a timestamp if most other nodes disagree with this node's clock. Counter updates are exempt.
     func checkClock(_ table: CompiledTable) throws(CQLError) {
         let clock: DataClock = coordination.view.clock.data
-        guard clock.needsCare, !table.isCounter, let fault = clock.standing.fault else { return }
+        guard clock.needsCare, !table.isCounter, let fault = clock.skew.fault else { return }
         throw .overloaded(
             message: "This node cannot assign timestamps, because its \(fault) of most other nodes. Use another node, "
                 + "or send a timestamp with the write, until the clock is corrected")
@@ -19,13 +19,13 @@ extension ShardWriter {
 
     /// Makes writes supersede those that this node wrote before its clock was set back. It reads the data to be
     /// overwritten and raises the timestamp if that data is from the future. Other rows get the correct time.
-    func writtenOver(_ works: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
+    func supersedingFutureWrites(_ works: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
         guard coordination.view.clock.data.givenAhead != nil else { return works }
         var written: [PartitionWork] = []
         for work in works {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
             let isTimed: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
-            guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.isStandard) else {
+            guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp) else {
                 written.append(work)
                 continue
             }
@@ -45,7 +45,7 @@ extension ShardWriter {
         guard work.deletesRanges else { return .min }
         // The clock notices that it was set back only when it is read.
         _ = dataClock.current
-        guard dataClock.givenAhead != nil || !dataClock.standing.others.isEmpty else { return .min }
+        guard dataClock.givenAhead != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
         return try await timeAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
     }
 
@@ -59,7 +59,7 @@ extension ShardWriter {
         let deadline = Deadline(configuration.timeouts.write, requested: timeout, host.time)
         let now: Int64 = host.time.wallSeconds
         var times = StoredTimes()
-        var command: ReadCommand? = try work.writtenOver()
+        var command: ReadCommand? = try work.overwrittenDataRead()
         while let wanted = command {
             let request = PageRequest(
                 table: work.table.definition.id, command: wanted, nowSeconds: now,

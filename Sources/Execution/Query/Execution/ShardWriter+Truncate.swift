@@ -25,7 +25,7 @@ extension ShardWriter {
                 return true
             }
         } catch {
-            throw CQLError.truncateError(message: "Error during truncate: \(ShardWriter.words(error))")
+            throw CQLError.truncateError(message: "Error during truncate: \(ShardWriter.message(error))")
         }
         if done == nil {
             throw CQLError.truncateError(message: "Truncating \(table.name) timed out; it continues in the background")
@@ -33,8 +33,8 @@ extension ShardWriter {
         return .void
     }
 
-    private static func words(_ error: any Error) -> String {
-        if case .storage(let failure)? = error as? TruncationFailure { return StorageFailure.words(failure) }
-        return StorageFailure.words(error)
+    private static func message(_ error: any Error) -> String {
+        if case .storage(let failure)? = error as? TruncationFailure { return StorageFailure.message(failure) }
+        return StorageFailure.message(error)
     }
 }

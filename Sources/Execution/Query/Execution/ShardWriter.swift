@@ -60,7 +60,7 @@ final class ShardWriter: @unchecked Sendable {
         bound: (ModificationExecution) -> Void = { _ in }
     ) throws {
         let timestamp: Int64 = context.timestamp ?? context.reservedTimestamp ?? dataClock.next()
-        var places: [PartitionWork.Place: Int] = [:]
+        var places: [PartitionWork.PartitionID: Int] = [:]
         var meter: WorkMeter?
         for statement in statements {
             let plan: ModificationPlan = statement.plan
@@ -72,7 +72,7 @@ final class ShardWriter: @unchecked Sendable {
             }
             if let meter { bindings.work = meter } else { meter = bindings.work }
             let times = try WriteTimes(plan, bindings, defaultTimestamp: timestamp)
-            let isOwn: Bool = context.timestamp == nil && times.isStandard
+            let isOwn: Bool = context.timestamp == nil && times.usesDefaultTimestamp
             if !isOwn,
                 let violation = timestampLimit.violation(times.timestamp, now: host.time.wallMicroseconds, plan.table)
             {
@@ -100,7 +100,7 @@ final class ShardWriter: @unchecked Sendable {
                 try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
             }
             for key in keys {
-                let place = PartitionWork.Place(table: ObjectIdentifier(plan.table), key: key)
+                let place = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
                 if let known = places[place] {
                     works[known].steps.append(step)
                 } else {
@@ -159,7 +159,7 @@ final class ShardWriter: @unchecked Sendable {
             return try await writeSerially(works, kind, context)
         }
         var works: [PartitionWork] = works
-        if context.timestamp == nil { works = try await writtenOver(works, context) }
+        if context.timestamp == nil { works = try await supersedingFutureWrites(works, context) }
         return try await writeUnconditionally(works, kind, context)
     }
 
@@ -194,21 +194,21 @@ final class ShardWriter: @unchecked Sendable {
     ) async throws {
         let level: Consistency = context.consistency
         if works.contains(where: \.needsRead) { try ConsistencyCheck.validateReadBeforeWrite(level) }
-        try checkWriters(works, level)
+        try checkLiveReplicas(works, level)
         let ticket = WriteTicket(.client, schemaEpoch: context.schemaEpoch)
         let deadline = Deadline(configuration.timeouts.write, requested: context.timeout, host.time)
         if kind == .logged, works.count > 1 {
             return try await writeLogged(works, level, ticket, deadline, context.trace)
         }
         let kind: WriteKind = works.count <= 1 ? .simple : .unloggedBatch
-        let terms = WriteTerms(level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
-        if areHere(works) { return try await writeHere(works, terms) }
+        let terms = CoordinatedWriteOptions(level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
+        if areOnThisShard(works) { return try await writeOnShard(works, terms) }
         _ = try await group.run(byShard(works), from: index) { executor, works in
-            try await executor.writer.writeHere(works, terms)
+            try await executor.writer.writeOnShard(works, terms)
         }
     }
 
-    func areHere(_ works: [PartitionWork]) -> Bool { works.allSatisfy { slices.shard(of: $0.token) == index } }
+    func areOnThisShard(_ works: [PartitionWork]) -> Bool { works.allSatisfy { slices.shard(of: $0.token) == index } }
 
     func byShard(_ works: [PartitionWork]) -> [[PartitionWork]] {
         var byShard: [[PartitionWork]] = Array(repeating: [], count: group.executors.count)
@@ -217,7 +217,7 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     /// Throws UNAVAILABLE, before anything is written, if any partition has too few live replicas.
-    func checkWriters(_ works: [PartitionWork], _ level: Consistency) throws {
+    func checkLiveReplicas(_ works: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
         for work in works {
             let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
@@ -228,8 +228,8 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     /// Writes this shard's partitions, and waits until the writes may be acknowledged.
-    private func writeHere(_ works: [PartitionWork], _ terms: WriteTerms) async throws {
-        let gather = WriteGather()
+    private func writeOnShard(_ works: [PartitionWork], _ terms: CoordinatedWriteOptions) async throws {
+        let gather = WriteCompletionGroup()
         var last: LogPosition = .start
         for work in works {
             guard let table = store.table(work.table.definition.id) else {
@@ -242,20 +242,20 @@ final class ShardWriter: @unchecked Sendable {
         } catch is WriteTimedOut {
             throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
         }
-        if let failure = await gather.allEnded() { throw coordination.view.told(failure) }
+        if let failure = await gather.waitForAll() { throw coordination.view.translated(failure) }
     }
 
     /// Applies a partition's changes and returns their commit log position if this node is the only replica. Otherwise
     /// sends them to the replicas.
     private func start(
-        _ work: PartitionWork, _ table: TableStore, _ terms: WriteTerms, _ gather: WriteGather
+        _ work: PartitionWork, _ table: TableStore, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
     ) async throws -> LogPosition {
         var plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
         while plan.isLocalOnly {
             var ticket: WriteTicket = terms.ticket
             (ticket.placementEpoch, ticket.isSoleReplica) = (coordination.view.placementEpoch, true)
             do {
-                let limit: Duration = terms.deadline.requestedLeft(host.time) ?? configuration.timeouts.write
+                let limit: Duration = terms.deadline.requestedRemaining(host.time) ?? configuration.timeouts.write
                 let position: LogPosition = try await apply(work, table, ticket, within: limit)
                 terms.trace?.addWrite(to: table)
                 return position
@@ -264,7 +264,7 @@ final class ShardWriter: @unchecked Sendable {
                 plan = try placements.replicaPlan(
                     of: configuration.catalog.table(work.table.keyspace, work.table.name) ?? work.table, work.token)
             } catch let error as ReplicaError {
-                throw coordination.view.refusal(error, work.table, terms.kind, terms.level)
+                throw coordination.view.rejectionError(error, work.table, terms.kind, terms.level)
             } catch is WriteTimedOut {
                 throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
             }
@@ -279,24 +279,24 @@ final class ShardWriter: @unchecked Sendable {
 
     /// Starts sending a mutation to its replicas.
     private func send(
-        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: WriteTerms, _ gather: WriteGather
+        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
     ) throws {
         if mutation.isEmpty { return }
         gather.begin()
         do {
             try coordination.writes.write(
                 mutation.span.bytes, to: table, plan, terms.level, terms.kind, ticket: terms.ticket,
-                timeoutMilliseconds: max(1, terms.deadline.leftMilliseconds(host.time)), observer: gather, tag: 0,
+                timeoutMilliseconds: max(1, terms.deadline.remainingMilliseconds(host.time)), observer: gather, tag: 0,
                 trace: terms.trace)
-        } catch { throw coordination.view.told(error) }
+        } catch { throw coordination.view.translated(error) }
     }
 
     /// Performs a read-before-write at the write's consistency level, as Cassandra does. The partition lock makes
     /// requests on this coordinator see each other's writes.
     private func readAndSend(
-        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: WriteTerms, _ gather: WriteGather
+        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
     ) async throws {
-        guard await locks.enter(work.token, within: terms.deadline.left(host.time), on: loop) else {
+        guard await locks.enter(work.token, within: terms.deadline.remaining(host.time), on: loop) else {
             throw CQLError.writeTimeout(
                 terms.kind.writeType, terms.level, received: 0, required: plan.writeRule(terms.level).needed)
         }
@@ -326,14 +326,14 @@ final class ShardWriter: @unchecked Sendable {
         _ work: PartitionWork, _ found: StoredPartition, _ table: TableStore, _ ticket: WriteTicket
     ) async throws -> LogPosition {
         let mutation: [UInt8] = try work.encoded(after: found)
-        return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table, ticket)
+        return mutation.isEmpty ? .start : try await replica.applyWhenAdmitted(mutation, to: table, ticket)
     }
 
     /// Waits until the write at `position` may be acknowledged.
     ///
     /// - Throws: `WriteTimedOut`, or the commit log's error.
     private func waitUntilDurable(_ position: LogPosition, _ deadline: Deadline) async throws {
-        switch await replica.end(of: position, timeoutMilliseconds: deadline.leftMilliseconds(host.time)) {
+        switch await replica.waitForOutcome(of: position, timeoutMilliseconds: deadline.remainingMilliseconds(host.time)) {
         case .durable: return
         case .failed(let failure): throw failure
         case .timedOut: throw WriteTimedOut()

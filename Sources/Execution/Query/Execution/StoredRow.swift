@@ -48,7 +48,7 @@ final class StoredRow: CurrentRow {
 
 extension StoredPartition {
     /// Applies a statement's changes, so that the next statement of the same request sees them.
-    mutating func absorb(_ update: PartitionUpdate) throws {
+    mutating func apply(_ update: PartitionUpdate) throws {
         for body in update.changes.statics { staticRow = try StoredPartition.merged(staticRow, body) }
         for row in update.changes.rows {
             rows[row.clustering] = try StoredPartition.merged(rows[row.clustering] ?? [], row.body)
@@ -85,7 +85,7 @@ extension StoredPartition {
         let command: ReadCommand = StoredPartition.command(key, clustering: clustering)
         let cursor = table.cursor(command)
         var found = StoredPartition()
-        while try !found.take(cursor) { try await cursor.load() }
+        while try !found.consume(cursor) { try await cursor.load() }
         return found
     }
 }

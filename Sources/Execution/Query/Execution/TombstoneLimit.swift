@@ -25,7 +25,7 @@ package struct TombstoneLimit: Sendable {
     }
 
     /// Returns how many more tombstones a page may scan after `passed`, or nil for no limit.
-    func left(after passed: Int) -> Int? { isCounted ? max(0, count - passed) : nil }
+    func remaining(after passed: Int) -> Int? { isCounted ? max(0, count - passed) : nil }
 
     func check(_ passed: Int) throws(CQLError) {
         guard passed > count else { return }
@@ -78,6 +78,6 @@ struct TombstoneCounter {
     /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
     func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after passed: Int) -> Int? {
         let laterPageCount: Int = (rowCount - 1) / innerPageSize
-        return limit.left(after: passed).map { $0 + laterPageCount * (limit.left(after: 0) ?? 0) }
+        return limit.remaining(after: passed).map { $0 + laterPageCount * (limit.remaining(after: 0) ?? 0) }
     }
 }

@@ -2,12 +2,12 @@ import DataModel
 
 /// A set of values that uses the ordering of their type, in which equal values can have different bytes.
 struct ValueSet {
-    private let form: ComparableForm
+    private let form: ByteComparableEncoding
     private let sorted: [[UInt8]]
     private let exact: Set<[UInt8]>?
 
     /// - Parameter comparesScales: whether scales must match. As in Cassandra, removing 1.0 from a list leaves 1.00.
-    init(_ values: [[UInt8]], _ form: ComparableForm, comparesScales: Bool = true) {
+    init(_ values: [[UInt8]], _ form: ByteComparableEncoding, comparesScales: Bool = true) {
         self.form = form
         self.exact = comparesScales && form.kind == .decimal ? Set(values) : nil
         self.sorted = Restrictions.sortedUnique(values, form)

@@ -37,8 +37,8 @@ struct Explanation {
         func number(_ value: Int64?) -> [UInt8]? {
             value.map { value in (0..<8).map { UInt8(truncatingIfNeeded: value >> (56 - $0 * 8)) } }
         }
-        let names: [String] = Explanation.even(zip(branches, steps).map { $0 + $1.name })
-        let details: [String] = Explanation.even(steps.map(\.detail))
+        let names: [String] = Explanation.paddedToEqualWidth(zip(branches, steps).map { $0 + $1.name })
+        let details: [String] = Explanation.paddedToEqualWidth(steps.map(\.detail))
         let rows: [[[UInt8]?]] = steps.indices.map { index in
             let step: Step = steps[index]
             return [
@@ -50,7 +50,7 @@ struct Explanation {
     }
 
     /// Pads texts to equal length, because shells right-align text, which would break up the tree.
-    private static func even(_ texts: [String]) -> [String] {
+    private static func paddedToEqualWidth(_ texts: [String]) -> [String] {
         let width: Int = texts.reduce(0) { max($0, $1.count) }
         return texts.map { $0 + String(repeating: " ", count: width - $0.count) }
     }
@@ -60,13 +60,13 @@ struct Explanation {
         steps.indices.map { index in
             let depth: Int = steps[index].depth
             guard depth > 0 else { return "" }
-            let lines: [String] = (1..<depth).map { goesOn(from: index, at: $0) ? "│  " : "   " }
-            return lines.joined() + (goesOn(from: index, at: depth) ? "├─ " : "└─ ")
+            let lines: [String] = (1..<depth).map { hasLaterSibling(from: index, at: $0) ? "│  " : "   " }
+            return lines.joined() + (hasLaterSibling(from: index, at: depth) ? "├─ " : "└─ ")
         }
     }
 
     /// Returns whether a later step at `depth` has the same parent.
-    private func goesOn(from index: Int, at depth: Int) -> Bool {
+    private func hasLaterSibling(from index: Int, at depth: Int) -> Bool {
         steps[(index + 1)...].first { $0.depth <= depth }?.depth == depth
     }
 }

@@ -13,7 +13,7 @@ struct SelectExplainer {
     let makeTrace: () -> RequestTrace
 
     /// How long to wait for the replicas' trace events.
-    private static var patience: Duration { .seconds(1) }
+    private static var traceTimeout: Duration { .seconds(1) }
 
     func explain(
         _ explained: ExplainedSelect, _ values: [TermValue], _ context: RequestContext
@@ -23,7 +23,7 @@ struct SelectExplainer {
         var explanation = Explanation()
         explanation.add(.init(depth: 0, name: "Select", detail: explained.text))
         var depth = 1
-        for step in work(explained) {
+        for step in processingSteps(explained) {
             explanation.add(.init(depth: depth, name: step.name, detail: step.detail))
             depth += 1
         }
@@ -35,7 +35,7 @@ struct SelectExplainer {
                 explained, reader.bindings(values, context), first, depth, to: &explanation)
         }
         try addReads(read, explained, context.consistency, depth, to: &explanation)
-        if explained.statement.isCarriedOut {
+        if explained.statement.isAnalyze {
             try await addRun(explained, values, context, to: &explanation)
         }
         return QueryResult(.rows(explanation.result), warnings: plan.warnings)
@@ -44,7 +44,7 @@ struct SelectExplainer {
     // MARK: The plan
 
     /// Returns the processing steps applied to the rows, last step first.
-    private func work(_ explained: ExplainedSelect) -> [(name: String, detail: String)] {
+    private func processingSteps(_ explained: ExplainedSelect) -> [(name: String, detail: String)] {
         let (plan, select): (SelectPlan, SelectStatement) = (explained.plan, explained.statement.select)
         var steps: [(name: String, detail: String)] = []
         if plan.isAggregate {
@@ -184,7 +184,7 @@ struct SelectExplainer {
         let result: QueryResult = try await reader.select(
             explained.plan, values, own, text: explained.text)
         let elapsed: Int64 = trace.elapsedMicroseconds
-        await trace.settle(within: SelectExplainer.patience, on: reader.loop)
+        await trace.settle(within: SelectExplainer.traceTimeout, on: reader.loop)
         guard case .rows(let rows) = result.kind else { return }
         let detail: String = rows.pagingState == nil ? "" : "first page only; there are more rows"
         explanation.add(

@@ -16,7 +16,7 @@ struct ChangesRun {
     private static let largestPageCount: Int = 5_000
     private static let snapshotReadAheadCount: Int = 1_000
     private static let pageByteLimit: Int = 4 << 20
-    private static let eventsPerTurn: Int = 64
+    private static let eventsPerYield: Int = 64
 
     private var name: String {
         [plan.table.keyspace, plan.table.name].map { CQLIdentifier.quotedIfNeeded($0) }.joined(separator: ".")
@@ -35,8 +35,8 @@ struct ChangesRun {
         // Columns and masks may have changed during the wait.
         guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
             table.definition.id == plan.table.definition.id
-        else { throw refusal(.otherFeed) }
-        let rights: MaskRights = try renewedContext().maskRights(on: table)
+        else { throw clientError(.otherFeed) }
+        let rights: MaskAccess = try renewedContext().maskAccess(on: table)
         try checkMaskedKeys(of: table, rights, request, page.position)
         // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
         var present: Bindings = bindings
@@ -71,8 +71,8 @@ struct ChangesRun {
                 executor.coordination, checkCancellation: { _ = try renewedContext() })
             return try await reader.read(stopsWaiting: { context.cancellation?.hasWaitEnded == true })
         } catch let failure as FeedFailure {
-            throw refusal(failure)
-        } catch { throw executor.coordination.view.told(error) }
+            throw clientError(failure)
+        } catch { throw executor.coordination.view.translated(error) }
     }
 
     /// Returns the context with the role's current permissions, which can change during a wait.
@@ -84,7 +84,7 @@ struct ChangesRun {
         if let earlier = context.login, let address = context.client {
             renewed.login = try executor.clientServices.value.renewLogin(earlier, address)
         }
-        try renewed.login?.actor.require(.select, on: plan.table.accessResource)
+        try renewed.login?.principal.require(.select, on: plan.table.accessResource)
         return renewed
     }
 
@@ -97,7 +97,7 @@ struct ChangesRun {
                 (position, isCaughtUp) = (event.position, false)
                 break
             }
-            if (index + 1) % ChangesRun.eventsPerTurn == 0 { await Task.yield() }
+            if (index + 1) % ChangesRun.eventsPerYield == 0 { await Task.yield() }
         }
         guard isCaughtUp || count >= remaining || context.pageSize <= 0 else {
             var state: ByteWriter = ByteWriter()
@@ -128,7 +128,7 @@ struct ChangesRun {
 
     /// Snapshot positions contain keys, and token ranges reveal them.
     private func checkMaskedKeys(
-        of table: CompiledTable, _ rights: MaskRights, _ request: FeedRequest, _ end: FeedPosition
+        of table: CompiledTable, _ rights: MaskAccess, _ request: FeedRequest, _ end: FeedPosition
     )
         throws(CQLError)
     {
@@ -154,7 +154,7 @@ struct ChangesRun {
         return .invalid(message: "\(name) has no change feed. \(advice)")
     }
 
-    private func refusal(_ failure: FeedFailure) -> CQLError {
+    private func clientError(_ failure: FeedFailure) -> CQLError {
         let restart: String = "Start again with position = 'snapshot', or accept the gap with 'oldest'"
         let message: String =
             switch failure {

@@ -31,7 +31,7 @@ package protocol AggregateState: AnyObject {
 }
 
 /// An aggregate whose partial states can be merged without changing the result. Aggregates that round cannot.
-protocol DivisibleState: AggregateState {
+protocol MergeableAggregateState: AggregateState {
     /// Merges another state of the same function, which covers later rows.
-    func absorb(_ later: any AggregateState) throws(CQLError)
+    func merge(_ later: any AggregateState) throws(CQLError)
 }

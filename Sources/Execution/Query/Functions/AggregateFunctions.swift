@@ -19,7 +19,7 @@ package enum AggregateFunctions {
         case "count": return AggregateFunction("system.count", returns: .bigint) { CountState() }
         case "min", "max":
             let isMaximum: Bool = name.name == "max"
-            let form = ComparableForm(type)
+            let form = ByteComparableEncoding(type)
             return AggregateFunction("system.\(name.name)", returns: type.frozen) {
                 ExtremeState(form, isMaximum: isMaximum)
             }
@@ -48,20 +48,20 @@ package enum AggregateFunctions {
     }
 }
 
-final class CountState: DivisibleState {
+final class CountState: MergeableAggregateState {
     var count: Int64 = 0
 
     func add(_ value: [UInt8]?) throws(CQLError) { count += 1 }
-    func absorb(_ later: any AggregateState) { count += (later as? CountState)?.count ?? 0 }
+    func merge(_ later: any AggregateState) { count += (later as? CountState)?.count ?? 0 }
     func result() throws(CQLError) -> [UInt8]? { SelectorEvaluation.bigint(count) }
 }
 
-private final class ExtremeState: DivisibleState {
-    private let form: ComparableForm
+private final class ExtremeState: MergeableAggregateState {
+    private let form: ByteComparableEncoding
     private let isMaximum: Bool
     private var best: [UInt8]?
 
-    init(_ form: ComparableForm, isMaximum: Bool) {
+    init(_ form: ByteComparableEncoding, isMaximum: Bool) {
         self.form = form
         self.isMaximum = isMaximum
     }
@@ -76,6 +76,6 @@ private final class ExtremeState: DivisibleState {
         if isMaximum ? order > 0 : order < 0 { self.best = value }
     }
 
-    func absorb(_ later: any AggregateState) throws(CQLError) { try add(try later.result()) }
+    func merge(_ later: any AggregateState) throws(CQLError) { try add(try later.result()) }
     func result() throws(CQLError) -> [UInt8]? { best }
 }

@@ -4,13 +4,13 @@ import Primitives
 
 /// Functions on entire collections: `map_keys`, `map_values`, `collection_count`, `_min`, `_max`, `_sum` and `_avg`.
 enum CollectionFunctions {
-    private enum Wanted: String {
+    private enum ParameterKind: String {
         case map
         case collection
         case setOrList = "set or list"
         case numbers = "numeric set/list"
 
-        func suits(_ type: CQLType) -> Bool {
+        func accepts(_ type: CQLType) -> Bool {
             switch (self, type) {
             case (.map, .map), (.collection, .list), (.collection, .set), (.collection, .map), (.setOrList, .list),
                 (.setOrList, .set):
@@ -29,7 +29,7 @@ enum CollectionFunctions {
         }
     }
 
-    private static let wanted: [String: Wanted] = [
+    private static let wanted: [String: ParameterKind] = [
         "map_keys": .map, "map_values": .map, "collection_count": .collection, "collection_min": .setOrList,
         "collection_max": .setOrList, "collection_sum": .numbers, "collection_avg": .numbers,
     ]
@@ -43,14 +43,14 @@ enum CollectionFunctions {
         guard arguments.count == 1, let argument = arguments.first else {
             throw .invalid(message: "Invalid number of arguments for function \(shown)")
         }
-        guard let written = argument.likelyType else {
+        guard let written = argument.inferredType else {
             throw .invalid(
                 message:
                     "Cannot infer type of argument \(argument.text) in call to function \(shown): use type casts to "
                     + "disambiguate")
         }
         let type: CQLType = written.frozen
-        guard wanted.suits(type) else {
+        guard wanted.accepts(type) else {
             throw .invalid(
                 message: "Function system.\(name) requires a \(wanted.rawValue) argument, but found argument "
                     + "\(argument.text) of type \(written.cqlName)")

@@ -43,10 +43,10 @@ enum FloorFunctions {
                 message: "The floor cannot be computed for the \(duration) duration as precision is below 1 millisecond"
             )
         }
-        try refuseNegative(duration)
+        try rejectNegative(duration)
     }
 
-    private static func refuseNegative(_ duration: CQLDuration) throws(CQLError) {
+    private static func rejectNegative(_ duration: CQLDuration) throws(CQLError) {
         if duration.isNegative {
             throw .invalid(message: "Negative durations are not supported by the floor function")
         }
@@ -66,7 +66,7 @@ enum FloorFunctions {
     private static let ofTime = ScalarFunction("system.floor", [.time, .duration], returns: .time) {
         arguments, _ throws(CQLError) in
         guard let bytes = arguments[0], let duration = try duration(arguments[1]) else { return nil }
-        try refuseNegative(duration)
+        try rejectNegative(duration)
         guard duration.months == 0, duration.days == 0, duration.nanoseconds <= TimeOfDay.nanosecondsPerDay else {
             throw .invalid(
                 message: "For time values, the floor can only be computed for durations smaller that a day")

@@ -36,7 +36,7 @@ package struct FunctionArgument: Sendable {
     }
 
     /// The declared type, or the type inferred from the term alone. Nil for bind markers and null.
-    package var likelyType: CQLType? { type ?? term.flatMap(FunctionArgument.likelyType) }
+    package var inferredType: CQLType? { type ?? term.flatMap(FunctionArgument.likelyType) }
 
     package func fit(to wanted: CQLType) -> Fit {
         if let type {
@@ -82,7 +82,7 @@ package struct FunctionArgument: Sendable {
     /// Infers the smallest type that fits a constant, or the collection type of a literal.
     private static func likelyType(_ term: Term) -> CQLType? {
         switch term {
-        case .literal(let literal): return literal.likelyType
+        case .literal(let literal): return literal.inferredType
         case .list(let elements):
             return common(elements).map { .list($0, isMultiCell: false) }
         case .set(let elements):
@@ -119,7 +119,7 @@ extension Literal {
     }
 
     /// The constant's default type, or nil for null.
-    var likelyType: CQLType? {
+    var inferredType: CQLType? {
         switch self {
         case .null: return nil
         case .string(let text): return text.utf8.allSatisfy { $0 < 0x80 } ? .ascii : .text

@@ -58,7 +58,7 @@ package struct FunctionCatalog: Sendable {
     ) -> UserFunction? {
         guard let known = function(definition.signature, in: keyspace.name) else { return nil }
         #if PLANTS
-        if Plant.isOn(.keepReplacedFunction) { return known }
+        if InjectedBug.isEnabled(.keepReplacedFunction) { return known }
         #endif
         let isSame: Bool = known.definition == definition && known.userTypes == keyspace.types
         return isSame && known.dependencies.elementsEqual(dependencies, by: ===) ? known : nil

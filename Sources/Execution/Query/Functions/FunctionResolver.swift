@@ -12,7 +12,7 @@ package struct FunctionUses: Sendable {
     package init() {}
 
     /// Returns whether all calls still resolve to the same functions.
-    func holds(in catalog: FunctionCatalog) -> Bool {
+    func isValid(in catalog: FunctionCatalog) -> Bool {
         overloads.allSatisfy { catalog.overloads(of: $0.key).elementsEqual($0.value, by: ===) }
     }
 }
@@ -50,7 +50,7 @@ package final class FunctionResolver: Sendable {
             // A generic native function that rejects these arguments is not a candidate.
             candidates += others + ((try? ScalarFunctions.candidates(name.name, arguments, receiver)) ?? [])
         }
-        let chosen: ScalarFunction = try ScalarFunctions.pick(name.shown, among: candidates, arguments, receiver)
+        let chosen: ScalarFunction = try ScalarFunctions.pick(name.displayName, among: candidates, arguments, receiver)
         guard let user = chosen.user else { return chosen }
         recorded.withLock { uses in
             for function in [user] + user.dependencies where !uses.called.contains(where: { $0 === function }) {
@@ -63,5 +63,5 @@ package final class FunctionResolver: Sendable {
 
 extension QualifiedName {
     /// The unquoted name, as used in errors about functions.
-    package var shown: String { keyspace.map { "\($0).\(name)" } ?? name }
+    package var displayName: String { keyspace.map { "\($0).\(name)" } ?? name }
 }

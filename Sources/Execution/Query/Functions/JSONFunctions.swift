@@ -18,7 +18,7 @@ enum JSONFunctions {
             }
             return reading("system.\(name)", receiver)
         }
-        guard let type = arguments[0].likelyType else {
+        guard let type = arguments[0].inferredType else {
             throw .invalid(
                 message: "Cannot infer type of argument \(arguments[0].text) in call to function system.\(name)(any): "
                     + "use type casts to disambiguate")

@@ -39,8 +39,8 @@ package enum MaskingFunctions {
             guard counts.contains(arguments.count) else {
                 throw .invalid(message: "Invalid number of arguments for function system.\(name)(\(parameters))")
             }
-            let inferred: CQLType? = name == "mask_replace" ? receiver ?? arguments[1].likelyType : nil
-            guard let type = arguments[0].likelyType ?? inferred else {
+            let inferred: CQLType? = name == "mask_replace" ? receiver ?? arguments[1].inferredType : nil
+            guard let type = arguments[0].inferredType ?? inferred else {
                 throw .invalid(
                     message: "Cannot infer type of argument \(arguments[0].text) in call to function "
                         + "system.\(name)(\(parameters)): use type casts to disambiguate")
@@ -52,7 +52,7 @@ package enum MaskingFunctions {
             guard index < arguments.count, types.allSatisfy({ arguments[index].fit(to: $0) == .none }) else { return }
             throw .invalid(
                 message: "Function system.\(name) requires an argument of type \(shown), but found argument "
-                    + "\(arguments[index].text) of type \(arguments[index].likelyType?.cqlName ?? "unknown")")
+                    + "\(arguments[index].text) of type \(arguments[index].inferredType?.cqlName ?? "unknown")")
         }
     }
 

@@ -38,8 +38,8 @@ enum MathFunctions {
     private static func rounded(_ number: Number) throws(ArithmeticFailure) -> Number {
         switch number {
         case .integer, .varint: return number
-        case .float(let value): return .float(Float(Number.cut(halfUp(Double(value)), to: Int32.self)))
-        case .double(let value): return .double(Double(Number.cut(halfUp(value), to: Int64.self)))
+        case .float(let value): return .float(Float(Number.saturating(halfUp(Double(value)), to: Int32.self)))
+        case .double(let value): return .double(Double(Number.saturating(halfUp(value), to: Int64.self)))
         case .decimal(let value): return .decimal(try value.roundedToInteger())
         }
     }

@@ -60,15 +60,15 @@ package enum Number: Sendable {
     package func int64Value() throws(ArithmeticFailure) -> Int64 {
         switch self {
         case .integer(let number): return number
-        case .float(let number): return Number.cut(Double(number))
-        case .double(let number): return Number.cut(number)
+        case .float(let number): return Number.saturating(Double(number))
+        case .double(let number): return Number.saturating(number)
         case .varint(let number): return number.truncatedInt64
         case .decimal(let number): return try number.truncatedInteger().truncatedInt64
         }
     }
 
     /// Truncates toward zero and saturates at the bounds of `Integer`. NaN becomes zero.
-    static func cut<Integer: FixedWidthInteger>(_ number: Double, to type: Integer.Type = Int64.self) -> Integer {
+    static func saturating<Integer: FixedWidthInteger>(_ number: Double, to type: Integer.Type = Int64.self) -> Integer {
         if number.isNaN { return 0 }
         return Integer(exactly: number.rounded(.towardZero)) ?? (number < 0 ? .min : .max)
     }
@@ -121,8 +121,8 @@ package enum Number: Sendable {
     /// Returns the integer part for types narrower than `bigint`. Floating-point values first saturate to `int`.
     private func narrowValue() throws(ArithmeticFailure) -> Int64 {
         switch self {
-        case .float(let number): return Int64(Number.cut(Double(number), to: Int32.self))
-        case .double(let number): return Int64(Number.cut(number, to: Int32.self))
+        case .float(let number): return Int64(Number.saturating(Double(number), to: Int32.self))
+        case .double(let number): return Int64(Number.saturating(number, to: Int32.self))
         default: return try int64Value()
         }
     }

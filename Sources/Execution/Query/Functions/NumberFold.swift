@@ -19,7 +19,7 @@ enum NumberFold {
     }
 }
 
-private final class IntegerFold<Integer: FixedWidthInteger>: DivisibleState {
+private final class IntegerFold<Integer: FixedWidthInteger>: MergeableAggregateState {
     private let isAverage: Bool
     private var sum: Int128 = 0
     private var count: Int128 = 0
@@ -36,7 +36,7 @@ private final class IntegerFold<Integer: FixedWidthInteger>: DivisibleState {
         count += 1
     }
 
-    func absorb(_ later: any AggregateState) {
+    func merge(_ later: any AggregateState) {
         guard let later = later as? IntegerFold else { return }
         sum += later.sum
         count += later.count

@@ -5,11 +5,11 @@ import Primitives
 /// Resolves native functions by name and arguments.
 package enum ScalarFunctions {
     /// Where a function is called, which affects error messages.
-    package enum Place: Sendable { case selection, term }
+    package enum CallSite: Sendable { case selection, term }
 
     /// - Parameter receiver: the expected result type, or nil if any type is accepted.
     package static func resolve(
-        _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in place: Place
+        _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in place: CallSite
     ) throws(CQLError) -> ScalarFunction {
         guard let function = try find(name, arguments, receiver: receiver) else { throw unknown(name, place) }
         return function
@@ -92,8 +92,8 @@ package enum ScalarFunctions {
         .joined(separator: ", ")
     }
 
-    private static func unknown(_ name: QualifiedName, _ place: Place) -> CQLError {
-        let shown: String = name.shown
+    private static func unknown(_ name: QualifiedName, _ place: CallSite) -> CQLError {
+        let shown: String = name.displayName
         return .invalid(
             message: place == .selection ? "Unknown function '\(shown)'" : "Unknown function \(shown) called")
     }

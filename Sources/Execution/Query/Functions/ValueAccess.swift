@@ -39,7 +39,7 @@ extension ScalarFunction {
     private static func mapEntry(
         _ type: CQLType, _ key: CQLType, _ value: CQLType, _ name: String
     ) -> ScalarFunction {
-        let form = ComparableForm(key)
+        let form = ByteComparableEncoding(key)
         return ScalarFunction("element", [type, key], returns: value, isAccessor: true) {
             arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
@@ -49,7 +49,7 @@ extension ScalarFunction {
     }
 
     private static func setElement(_ type: CQLType, _ element: CQLType, _ name: String) -> ScalarFunction {
-        let form = ComparableForm(element)
+        let form = ByteComparableEncoding(element)
         return ScalarFunction("element", [type, element], returns: element, isAccessor: true) {
             arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
@@ -81,7 +81,7 @@ extension ScalarFunction {
         }
         switch type {
         case .map(let key, _, _):
-            let form = ComparableForm(key)
+            let form = ByteComparableEncoding(key)
             return ScalarFunction("slice", [type, key, key], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
@@ -90,7 +90,7 @@ extension ScalarFunction {
                 return kept.isEmpty && type.isMultiCell ? nil : CollectionValue.map(kept, keyType: key)
             }
         case .set(let element, _):
-            let form = ComparableForm(element)
+            let form = ByteComparableEncoding(element)
             return ScalarFunction("slice", [type, element, element], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
@@ -104,7 +104,7 @@ extension ScalarFunction {
         }
     }
 
-    static func isBetween(_ value: [UInt8], _ from: [UInt8]?, _ to: [UInt8]?, _ form: ComparableForm) -> Bool {
+    static func isBetween(_ value: [UInt8], _ from: [UInt8]?, _ to: [UInt8]?, _ form: ByteComparableEncoding) -> Bool {
         if let from, form.order(value.span.bytes, from.span.bytes) < 0 { return false }
         if let to, form.order(value.span.bytes, to.span.bytes) > 0 { return false }
         return true

@@ -37,9 +37,9 @@ enum VectorFunctions {
     private static func vectorType(_ argument: FunctionArgument) -> CQLType? {
         if case .list(let elements)? = argument.term {
             let type = CQLType.vector(.float, dimension: elements.count)
-            return argument.fit(to: type) == .none ? argument.likelyType : type
+            return argument.fit(to: type) == .none ? argument.inferredType : type
         }
-        return argument.likelyType
+        return argument.inferredType
     }
 
     private static func similarity(_ name: String, _ type: CQLType) -> ScalarFunction {

@@ -39,8 +39,8 @@ final class WorkMeter: Sendable {
     /// Counts a value that is copied, validated, compared or encoded as a key.
     func add(_ value: [UInt8]?, as type: CQLType) throws(CQLError) {
         guard let value, value.count > WorkMeter.shortByteCount else { return try add(WorkMeter.shortByteCount) }
-        try add(WorkMeter.walking(value, type))
-        if type.holds(.decimal) { try addNumbers(in: value, type) }
+        try add(WorkMeter.traversalCost(value, type))
+        if type.containsKind(.decimal) { try addNumbers(in: value, type) }
     }
 
     /// Counts cells that are sorted and encoded.
@@ -68,31 +68,31 @@ final class WorkMeter: Sendable {
         var count: Int = 256
         for (type, argument) in zip(function.argumentTypes, arguments) {
             guard let argument else { continue }
-            count += function.isAccessor ? WorkMeter.walking(argument, type) : argument.count * WorkMeter.unitsPerByte
+            count += function.isAccessor ? WorkMeter.traversalCost(argument, type) : argument.count * WorkMeter.unitsPerByte
             if isPrinted, argument.count > WorkMeter.shortByteCount {
                 try addNumbers(in: argument, type)
             } else if type.isBigNumber, Number.types.contains(function.returnType) {
                 let digitCount: Int = min(argument.count * 12 / 5, DecimalValue.maximumDigitCount)
                 let isSeries: Bool = ["system.exp", "system.log", "system.log10"].contains(function.name)
                 count +=
-                    isSeries ? 1_800 * WorkMeter.conversion(digitCount + 64) : 16 * WorkMeter.conversion(digitCount)
+                    isSeries ? 1_800 * WorkMeter.conversionCost(digitCount + 64) : 16 * WorkMeter.conversionCost(digitCount)
             }
         }
         try add(count)
     }
 
     /// Whether the numbers in a value can be converted to digits within the limit.
-    static func canPrint(_ value: RawSpan, as type: CQLType) -> Bool { (try? printing(value, type)) ?? 0 <= limit }
+    static func canPrint(_ value: RawSpan, as type: CQLType) -> Bool { (try? printingCost(value, type)) ?? 0 <= limit }
 
     /// The cost of traversing a value once. A collection starts with its element count.
-    private static func walking(_ value: [UInt8], _ type: CQLType) -> Int {
+    private static func traversalCost(_ value: [UInt8], _ type: CQLType) -> Int {
         guard type.isCollection else { return value.count }
         let elementCount: Int = value.prefix(4).reduce(0) { $0 << 8 | Int($1) }
         return value.count / 8 + 64 * min(elementCount, value.count / 4)
     }
 
     /// The cost of converting a number to or from digits.
-    private static func conversion(_ digitCount: Int) -> Int { digitCount * digitCount / 128 }
+    private static func conversionCost(_ digitCount: Int) -> Int { digitCount * digitCount / 128 }
 
     private func addNumbers(in json: JSONValue) throws(CQLError) {
         switch json {
@@ -112,16 +112,16 @@ final class WorkMeter: Sendable {
         guard text.utf8.count > WorkMeter.shortByteCount else { return }
         let runs: [Substring.UTF8View] = text.utf8.split { $0 &- UInt8(ascii: "0") > 9 && $0 != UInt8(ascii: ".") }
         // Longer numbers are rejected with a separate message.
-        for run in runs where run.count <= 80_000 { try add(WorkMeter.conversion(run.count)) }
+        for run in runs where run.count <= 80_000 { try add(WorkMeter.conversionCost(run.count)) }
     }
 
     private func addNumbers(in value: [UInt8], _ type: CQLType) throws(CQLError) {
         // A malformed value is rejected when it is validated.
-        try add((try? WorkMeter.printing(value.span.bytes, type)) ?? 0)
+        try add((try? WorkMeter.printingCost(value.span.bytes, type)) ?? 0)
     }
 
-    private static func printing(_ bytes: RawSpan, _ type: CQLType) throws -> Int {
-        if type.isBigNumber { return conversion(min(bytes.byteCount, ValueValidator.maximumIntegerByteCount) * 12 / 5) }
+    private static func printingCost(_ bytes: RawSpan, _ type: CQLType) throws -> Int {
+        if type.isBigNumber { return conversionCost(min(bytes.byteCount, ValueValidator.maximumIntegerByteCount) * 12 / 5) }
         guard bytes.byteCount > shortByteCount, type.hasBigNumbers else { return 0 }
         let parts: [CQLType] = type.parts
         var total: Int = 0
@@ -129,16 +129,16 @@ final class WorkMeter: Sendable {
         case .tuple, .userDefined:
             var reader: TupleReader = TupleReader(bytes)
             for part in parts {
-                if let field = try reader.next() { total += try printing(field, part) }
+                if let field = try reader.next() { total += try printingCost(field, part) }
             }
         case .vector(let element, let dimension):
             var reader: VectorReader = VectorReader(bytes, elementByteCount: 0, dimension: dimension)
-            while let value = try reader.next() { total += try printing(value, element) }
+            while let value = try reader.next() { total += try printingCost(value, element) }
         default:
             var reader: CollectionReader = try CollectionReader(bytes, isMap: type.kind == .map)
             var index: Int = 0
             while let value = try reader.next() {
-                total += try printing(value, parts[index % parts.count])
+                total += try printingCost(value, parts[index % parts.count])
                 index += 1
             }
         }
@@ -149,5 +149,5 @@ final class WorkMeter: Sendable {
 extension CQLType {
     fileprivate var isBigNumber: Bool { kind == .varint || kind == .decimal }
     fileprivate var hasBigNumbers: Bool { isBigNumber || parts.contains { $0.hasBigNumbers } }
-    func holds(_ wanted: ValueKind) -> Bool { kind == wanted || parts.contains { $0.holds(wanted) } }
+    func containsKind(_ wanted: ValueKind) -> Bool { kind == wanted || parts.contains { $0.containsKind(wanted) } }
 }

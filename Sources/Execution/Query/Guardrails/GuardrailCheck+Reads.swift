@@ -72,7 +72,7 @@ extension SelectPlan {
     /// Whether rows are filtered by several conditions whose cells may have been written to different replicas.
     fileprivate var filtersIntersection: Bool {
         let filters: [Filter] = restrictions.filters
-        guard restrictions.allowsFiltering, filters.count > 1, !IndexPlanner(table, restrictions).isServedWhole else {
+        guard restrictions.allowsFiltering, filters.count > 1, !IndexPlanner(table, restrictions).isFullyServed else {
             return false
         }
         return filters.contains { $0.column.kind == .static }

@@ -127,7 +127,7 @@ extension GuardrailCheck {
                 }
             let isFrozen: Bool = !column.isMultiCell && !column.type.parts.isEmpty
             try limit(
-                index.isOfVectors ? .vectorTermSize : isFrozen ? .frozenTermSize : .stringTermSize, byteCount,
+                index.isVectorIndex ? .vectorTermSize : isFrozen ? .frozenTermSize : .stringTermSize, byteCount,
                 of: column.name)
         }
     }

@@ -28,7 +28,7 @@ package final class NodeGuardrails: Sendable {
 
     package var counts: Counts { violations.withLock { $0 } }
 
-    package func refusedCount(_ kind: RateLimits.Kind) -> Int { limiter(kind).refusedCount }
+    package func rejectedCount(_ kind: RateLimits.Kind) -> Int { limiter(kind).rejectedCount }
 
     /// Sets the callback for violations. It may be called on any thread.
     package func listen(_ hear: @escaping @Sendable (GuardrailViolation) -> Void) {

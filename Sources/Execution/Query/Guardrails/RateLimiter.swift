@@ -8,22 +8,22 @@ final class RateLimiter: Sendable {
     }
 
     private let stripes: [Stripe] = (0..<64).map { _ in Stripe() }
-    private let refused: Atomic<Int> = Atomic(0)
+    private let rejected: Atomic<Int> = Atomic(0)
 
-    var refusedCount: Int { refused.load(ordering: .relaxed) }
+    var rejectedCount: Int { rejected.load(ordering: .relaxed) }
 
-    func take(_ count: Int, from hash: UInt64, perSecond: Int, now: UInt64) -> Bool {
+    func acquire(_ count: Int, from hash: UInt64, perSecond: Int, now: UInt64) -> Bool {
         let key: UInt64 = RateLimiter.key(hash, perSecond)
         let isAdmitted: Bool = stripe(key).buckets.withLock {
-            $0.take(count, from: key, perSecond: perSecond, now: now)
+            $0.acquire(count, from: key, perSecond: perSecond, now: now)
         }
-        if !isAdmitted { refused.wrappingAdd(1, ordering: .relaxed) }
+        if !isAdmitted { rejected.wrappingAdd(1, ordering: .relaxed) }
         return isAdmitted
     }
 
-    func putBack(_ hash: UInt64, perSecond: Int) {
+    func refund(_ hash: UInt64, perSecond: Int) {
         let key: UInt64 = RateLimiter.key(hash, perSecond)
-        stripe(key).buckets.withLock { $0.putBack(key, perSecond: perSecond) }
+        stripe(key).buckets.withLock { $0.refund(key, perSecond: perSecond) }
     }
 
     /// A changed limit has a new bucket, without the debt of the old one.

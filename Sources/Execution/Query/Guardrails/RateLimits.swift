@@ -20,14 +20,14 @@ package struct RateLimits: Hashable, Sendable {
 
     package static let maximumPerSecond: Int = 10_000_000
 
-    package var standard: [Kind: Int] = [:]
+    package var defaults: [Kind: Int] = [:]
     /// Keyed by role or by `keyspace.table`. 0 means no limit.
     package var overrides: [Kind: [String: Int]] = [:]
 
     package init() {}
 
     /// A superuser is limited only by an override that names it.
-    func limit(of actor: Actor) -> Limit? {
+    func limit(of actor: Principal) -> Limit? {
         guard let limit = limit(.role, actor.role), limit.isOverride || !actor.isSuperuser else { return nil }
         return limit
     }
@@ -41,7 +41,7 @@ package struct RateLimits: Hashable, Sendable {
 
     private func limit(_ kind: Kind, _ name: @autoclosure () -> String) -> Limit? {
         let own: Int? = overrides[kind]?[name()]
-        guard let perSecond = own ?? standard[kind], perSecond > 0 else { return nil }
+        guard let perSecond = own ?? defaults[kind], perSecond > 0 else { return nil }
         return Limit(kind: kind, perSecond: perSecond, isOverride: own != nil)
     }
 }

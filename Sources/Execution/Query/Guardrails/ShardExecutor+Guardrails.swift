@@ -13,7 +13,7 @@ extension ShardGroup {
     package func publish(_ settings: GuardrailSettings) async throws {
         guardrails.settings = settings
         for shard in executors.indices {
-            try await run(on: shard) { $0.take(settings) }
+            try await run(on: shard) { $0.configure(settings) }
         }
     }
 
@@ -21,7 +21,7 @@ extension ShardGroup {
         for shard in executors.indices {
             try await run(on: shard) { executor in
                 executor.configuration.diskUsage.states = states
-                executor.take(executor.configuration.guardrails)
+                executor.configure(executor.configuration.guardrails)
             }
         }
     }
@@ -29,17 +29,17 @@ extension ShardGroup {
 
 extension Login {
     /// As in Cassandra, guardrails apply to neither superusers nor unauthenticated clients.
-    var isBoundByGuardrails: Bool { !actor.isSuperuser }
+    var isBoundByGuardrails: Bool { !principal.isSuperuser }
 }
 
 /// Guardrails on the general path. They are checked at each execution, so a change also reaches prepared statements.
 extension ShardExecutor {
-    func take(_ settings: GuardrailSettings) {
+    func configure(_ settings: GuardrailSettings) {
         configuration.guardrails = settings
         timestampLimit = TimestampLimit(settings)
         writer.timestampLimit = timestampLimit
         isGuarded = settings.guardsRequests || !configuration.diskUsage.states.isEmpty
-        fastStatements.forget()
+        fastStatements.removeAll()
     }
 
     func guardrails(for login: Login?) -> GuardrailSettings {
@@ -53,10 +53,10 @@ extension ShardExecutor {
         case .transaction(let plan):
             try chargeRole(context, statementCount: plan.writes.count)
             return try plan.selects.flatMap {
-                try admitRead($0, statement.functions, values, context.ofTransactionReads)
+                try admitRead($0, statement.functions, values, context.forTransactionReads)
             }
         case .select(let plan): return try admitRead(plan, statement.functions, values, context)
-        case .explain(let explained) where explained.statement.isCarriedOut:
+        case .explain(let explained) where explained.statement.isAnalyze:
             return try admitRead(explained.plan, statement.functions, values, context)
         case .truncate:
             try chargeRole(context)

@@ -10,10 +10,10 @@ extension ShardExecutor {
     }
 
     func charge(_ login: Login, _ count: Int) throws(CQLError) {
-        guard let limit = configuration.guardrails.rates.limit(of: login.actor) else { return }
-        var role: String = login.actor.role
-        if take(count, from: role.withUTF8 { Murmur3.hash(UnsafeRawBufferPointer($0).bytes).low }, limit) { return }
-        throw ShardExecutor.refusal(limit, "role \(role)")
+        guard let limit = configuration.guardrails.rates.limit(of: login.principal) else { return }
+        var role: String = login.principal.role
+        if acquire(count, from: role.withUTF8 { Murmur3.hash(UnsafeRawBufferPointer($0).bytes).low }, limit) { return }
+        throw ShardExecutor.rateLimitError(limit, "role \(role)")
     }
 
     func chargeWrites(_ works: [PartitionWork], _ context: RequestContext) throws(CQLError) {
@@ -31,22 +31,22 @@ extension ShardExecutor {
             }
         } catch {
             for (hash, limit) in charged {
-                node.guardrails.limiter(limit.kind).putBack(hash, perSecond: limit.perSecond)
+                node.guardrails.limiter(limit.kind).refund(hash, perSecond: limit.perSecond)
             }
             throw error
         }
     }
 
     func charge(_ table: CompiledTable, _ token: Token, _ limit: RateLimits.Limit) throws(CQLError) {
-        if take(1, from: ShardExecutor.hash(table, token), limit) { return }
-        throw ShardExecutor.refusal(limit, "the partition with token \(token.value) of \(table.keyspace).\(table.name)")
+        if acquire(1, from: ShardExecutor.hash(table, token), limit) { return }
+        throw ShardExecutor.rateLimitError(limit, "the partition with token \(token.value) of \(table.keyspace).\(table.name)")
     }
 
-    private func take(_ count: Int, from hash: UInt64, _ limit: RateLimits.Limit) -> Bool {
+    private func acquire(_ count: Int, from hash: UInt64, _ limit: RateLimits.Limit) -> Bool {
         #if PLANTS
-        let hash: UInt64 = Plant.isOn(.rateLimitPerShard) ? hash &+ UInt64(index) : hash
+        let hash: UInt64 = InjectedBug.isEnabled(.rateLimitPerShard) ? hash &+ UInt64(index) : hash
         #endif
-        return node.guardrails.limiter(limit.kind).take(
+        return node.guardrails.limiter(limit.kind).acquire(
             count, from: hash, perSecond: limit.perSecond, now: time.monotonicNanoseconds)
     }
 
@@ -54,7 +54,7 @@ extension ShardExecutor {
         token.ordinal ^ table.definition.id.low ^ table.definition.id.high
     }
 
-    private static func refusal(_ limit: RateLimits.Limit, _ subject: String) -> CQLError {
+    private static func rateLimitError(_ limit: RateLimits.Limit, _ subject: String) -> CQLError {
         .overloaded(
             message: "Rate limit \(limit.setting) exceeded: \(subject) is limited to \(limit.perSecond) per second on "
                 + "this node. The request was not executed; retry it later.")

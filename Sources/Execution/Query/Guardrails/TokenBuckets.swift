@@ -18,8 +18,8 @@ struct TokenBuckets {
     /// Takes tokens if the bucket has at least one. It may go into debt, so that no request is too large to be admitted.
     ///
     /// - Parameter key: a hash.
-    mutating func take(_ count: Int, from key: UInt64, perSecond: Int, now: UInt64) -> Bool {
-        let index: Int = place(of: key)
+    mutating func acquire(_ count: Int, from key: UInt64, perSecond: Int, now: UInt64) -> Bool {
+        let index: Int = bucketIndex(of: key)
         let start: UInt64 = buckets[index].key == key ? max(now, buckets[index].fullAtNanoseconds) : now
         let interval: UInt64 = TokenBuckets.interval(perSecond)
         guard start - now <= interval * UInt64(perSecond - 1) else { return false }
@@ -28,8 +28,8 @@ struct TokenBuckets {
     }
 
     /// Refunds the token of a request that another bucket has rejected.
-    mutating func putBack(_ key: UInt64, perSecond: Int) {
-        let index: Int = place(of: key)
+    mutating func refund(_ key: UInt64, perSecond: Int) {
+        let index: Int = bucketIndex(of: key)
         guard buckets[index].key == key else { return }
         buckets[index].fullAtNanoseconds -= min(buckets[index].fullAtNanoseconds, TokenBuckets.interval(perSecond))
     }
@@ -38,7 +38,7 @@ struct TokenBuckets {
     private static func interval(_ perSecond: Int) -> UInt64 { UInt64((999_999_999 + perSecond) / perSecond) }
 
     /// Returns the index of a key's bucket, or of the bucket that it would evict.
-    private mutating func place(of key: UInt64) -> Int {
+    private mutating func bucketIndex(of key: UInt64) -> Int {
         if buckets.isEmpty { buckets = Array(repeating: Bucket(), count: TokenBuckets.capacity) }
         let first: Int = Int(key % UInt64(TokenBuckets.capacity / TokenBuckets.wayCount)) * TokenBuckets.wayCount
         var fullest: Int = first

@@ -20,8 +20,8 @@ extension FastBuffers {
             let isWritten: Bool? = try withBytes(of: source) { bytes throws(CQLError) in
                 if cell.source >= 0 { try FastBuffers.check(bytes, column) }
                 if cell.change == .replace { row.columnDeletion(column: cell.column, deletion, to: &mutation) }
-                let place: ListPlace? =
-                    cell.kind == .list ? ListPlace(statement.listPlaces.next(), atEnd: cell.change != .prepend) : nil
+                let place: ListCellPath? =
+                    cell.kind == .list ? ListCellPath(statement.listPathSource.next(), atEnd: cell.change != .prepend) : nil
                 if column.form.isNormal(bytes) { return (try? encodeParts(bytes, column, place, times, &row)) ?? false }
                 guard let normal = try? column.form.normal(bytes) else { return false }
                 return (try? encodeParts(normal.span.bytes, column, place, times, &row)) ?? false
@@ -33,7 +33,7 @@ extension FastBuffers {
 
     /// Returns false if the cell paths are not ascending.
     private func encodeParts(
-        _ value: RawSpan, _ column: CompiledColumn, _ place: ListPlace?, _ times: WriteTimes, _ row: inout RowWriter
+        _ value: RawSpan, _ column: CompiledColumn, _ place: ListCellPath?, _ times: WriteTimes, _ row: inout RowWriter
     ) throws -> Bool {
         let (id, isMap): (UInt16, Bool) = (column.definition.id, column.form.kind == .map)
         paths.removeAll(keepingAtMost: FastBuffers.keptByteCount)

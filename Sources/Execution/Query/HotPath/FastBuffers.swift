@@ -106,12 +106,12 @@ final class FastBuffers {
     func encodeKeys(of statement: FastStatement) throws(CQLError) -> Bool {
         key.removeAll(keepingAtMost: FastBuffers.keptByteCount)
         clustering.removeAll(keepingAtMost: FastBuffers.keptByteCount)
-        if !takeLoneKey(statement.loneKey), try !encodePartitionKey(statement.partitionKey) { return false }
+        if !encodeSingleKey(statement.singleKey), try !encodePartitionKey(statement.partitionKey) { return false }
         if statement.clustering.isEmpty { return true }
         return try encodeClustering(statement.clustering, isWritten: !statement.isRead)
     }
 
-    private func takeLoneKey(_ lone: FastCell?) -> Bool {
+    private func encodeSingleKey(_ lone: FastCell?) -> Bool {
         guard let lone, (1...PartitionKey.maximumByteCount).contains(value(Int(lone.source)).byteCount) else {
             return false
         }

@@ -75,7 +75,7 @@ extension ShardExecutor {
     ///
     /// - Returns: false, with nothing charged, when the request needs the general path.
     package func admit(_ statement: FastStatement, _ request: FastRequest, _ login: Login?) throws(CQLError) -> Bool {
-        guard request.isUnderstood, !mayViolateGuardrails(statement, request, login) else { return false }
+        guard request.isSupported, !mayViolateGuardrails(statement, request, login) else { return false }
         let limit: RateLimits.Limit? = statement.guardrails.partitionLimit
         if limit != nil {
             do throws(CQLError) {

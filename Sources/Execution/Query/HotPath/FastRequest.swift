@@ -27,7 +27,7 @@ public struct FastRequest {
     }
 
     /// Whether it uses only features that the hot path supports. Protocol v3 has no unset values.
-    @inline(__always) var isUnderstood: Bool {
+    @inline(__always) var isSupported: Bool {
         parameters.flags.isDisjoint(with: QueryFlags.pagingState.union(.namesForValues).union(.nowInSeconds))
             && version.hasUnsetValues
     }

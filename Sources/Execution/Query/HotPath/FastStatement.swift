@@ -22,7 +22,7 @@ public final class FastStatement {
     let partitionKey: [FastValue]
     let clustering: [FastValue]
     /// Set if the partition key is a single bind marker.
-    let loneKey: FastCell?
+    let singleKey: FastCell?
 
     // For writes.
     let cells: UnsafeMutableBufferPointer<FastCell>
@@ -31,7 +31,7 @@ public final class FastStatement {
     let deleted: FastWrite.Deleted?
     /// Whether it has no USING TIMESTAMP or TTL, and no values that may need sorting.
     let isUsualWrite: Bool
-    let listPlaces: TimeUUIDSource
+    let listPathSource: TimeUUIDSource
 
     // For reads.
     let isOneRow: Bool
@@ -66,15 +66,15 @@ public final class FastStatement {
         self.partitionKey = key.map(\.self)
         self.clustering = (read?.clustering ?? write?.clustering ?? []).map(\.self)
         if key.count == 1, case .marker(let index) = key[0].source {
-            self.loneKey = FastCell(column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
+            self.singleKey = FastCell(column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
         } else {
-            self.loneKey = nil
+            self.singleKey = nil
         }
         self.cells = .allocate(capacity: write?.cells.count ?? 0)
         _ = cells.initialize(fromContentsOf: write?.cells ?? [])
         self.deleted = write?.deleted
         self.isCounter = table.isCounter
-        self.listPlaces = executor.identifiers
+        self.listPathSource = executor.identifiers
         self.writesMarker = write?.writesMarker ?? false
         self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
         var run: SelectRun?
@@ -109,7 +109,7 @@ struct FastStatements {
     /// The most recently used statements, indexed by a hash of their identity.
     fileprivate var recent: [FastStatement?] = Array(repeating: nil, count: 64)
 
-    mutating func forget() { self = FastStatements() }
+    mutating func removeAll() { self = FastStatements() }
 
     @inline(__always)
     fileprivate static func slot(of identity: ObjectIdentifier) -> Int {
@@ -143,7 +143,7 @@ extension ShardExecutor {
         guard prepared.fastRead != nil || prepared.fastWrite != nil else { return nil }
         // Fast statements retain prepared statements that the cache has evicted.
         let isCrowded: Bool = fastStatements.byteCount > 2 * statements.byteLimit
-        if isCrowded || fastStatements.version != coordination.view.version { fastStatements.forget() }
+        if isCrowded || fastStatements.version != coordination.view.version { fastStatements.removeAll() }
         fastStatements.version = coordination.view.version
         let identity = ObjectIdentifier(prepared)
         guard let found = fastStatements.all[identity] ?? FastStatement(prepared, on: self) else { return nil }

@@ -36,8 +36,8 @@ private final class FetchedRead: RowReadObserver {
     var nowSeconds: Int64 { nowMicroseconds / 1_000_000 }
     var graceStart: Int64 { statement.table.definition.options.graceStart(at: nowSeconds) }
 
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
-        let end: RowReadEnd = end == .agreed && (try? writeReply(read)) != true ? .unsettled : end
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
+        let end: RowReadOutcome = end == .agreed && (try? writeReply(read)) != true ? .unsettled : end
         if end == .unsettled { statement.pages.missed() } else { statement.pages.fitted() }
         observer.rowReadEnded(read, end)
     }
@@ -54,7 +54,7 @@ private final class FetchedRead: RowReadObserver {
         buffers.clustering.removeAll()
         buffers.clustering.write(row.clustering)
         try executor.respond(
-            row.body.map(RowAnswer.row) ?? .none, statement, request, now: nowSeconds, into: &read.reply)
+            row.body.map(SingleRowResult.row) ?? .none, statement, request, now: nowSeconds, into: &read.reply)
         return true
     }
 }
@@ -70,7 +70,7 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) -> FastOutcome {
         guard plan.isFetched(at: request.parameters.consistency), statement.pages.isWorthTrying(),
-            let (pending, question, alive) = beginFetch(statement, request, plan, token)
+            let (pending, question, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
         let (read, buffers) = (FetchedRead(self, statement, request, limit: nil, observer), self.buffers)
         let frame = RowDigest.Frame(
@@ -87,14 +87,14 @@ extension ShardExecutor {
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ command: ReadCommand, limit: Int,
         _ observer: any FastObserver
     ) -> FastOutcome {
-        guard let (pending, question, alive) = beginFetch(statement, request, plan, command.partitions.start.token)
+        guard let (pending, question, alive) = startFetch(statement, request, plan, command.partitions.start.token)
         else { return .notFast }
         let read = FetchedRead(self, statement, request, limit: limit, observer)
         let pageSize: Int = request.parameters.pageSize > 0 ? Int(request.parameters.pageSize) : .max
         var asked = PageRequest(
             table: question.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
-            byteLimit: ShardExecutor.fetchedLimit.byteCount, tombstoneLimit: statement.run?.tombstones.left(after: 0))
+            byteLimit: ShardExecutor.fetchedLimit.byteCount, tombstoneLimit: statement.run?.tombstoneLimit.left(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
@@ -103,7 +103,7 @@ extension ShardExecutor {
     }
 
     /// Returns nil if too few replicas are up, or too many reads are in flight.
-    private func beginFetch(
+    private func startFetch(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token
     ) -> (RowRead, RowReads.Question, alive: UInt64)? {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))

@@ -4,12 +4,12 @@
 /// A pure value. From the third consecutive miss, it skips 1, 3, 7 and up to 31 requests between attempts.
 struct PageForecast {
     private var missCount = 0
-    private var leftOutCount = 0
+    private var skipCount = 0
 
     /// Call once per request.
     mutating func isWorthTrying() -> Bool {
-        if leftOutCount == 0 { return true }
-        leftOutCount -= 1
+        if skipCount == 0 { return true }
+        skipCount -= 1
         return false
     }
 
@@ -17,6 +17,6 @@ struct PageForecast {
 
     mutating func missed() {
         missCount = min(missCount + 1, 7)
-        leftOutCount = 1 << max(0, missCount - 2) - 1
+        skipCount = 1 << max(0, missCount - 2) - 1
     }
 }

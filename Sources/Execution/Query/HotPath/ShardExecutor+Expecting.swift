@@ -9,7 +9,7 @@ import Storage
 /// Hot: runs once per group of requests.
 extension ShardExecutor {
     /// Prefetches for the next requests while they use the same table. Skips all of them if prefetching would not help.
-    public func expect(_ ahead: inout RequestsAhead) {
+    public func expect(_ ahead: inout RequestLookahead) {
         var tokens = InlineArray<16, Token>(repeating: .minimum)
         guard var execution = ahead.next() else { return }
         guard var id = StatementID(execution.statementID.bytes), let first = fastStatement(id),
@@ -18,7 +18,7 @@ extension ShardExecutor {
             ahead.passOverAll()
             return
         }
-        var (source, count): (Int32?, Int) = (first.loneKey?.source, 0)
+        var (source, count): (Int32?, Int) = (first.singleKey?.source, 0)
         for place in tokens.indices {
             if let source, let key = execution.value(Int(source)), case let token = Token(ofKey: key.bytes),
                 slices.shard(of: token) == index
@@ -33,7 +33,7 @@ extension ShardExecutor {
                 ahead.passOverAll()
                 break
             }
-            (id, source) = (other, statement.loneKey?.source)
+            (id, source) = (other, statement.singleKey?.source)
         }
         first.store.expect(tokens.span.extracting(first: count))
     }

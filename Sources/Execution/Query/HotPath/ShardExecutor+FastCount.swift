@@ -10,7 +10,7 @@ import Storage
 extension ShardExecutor {
     /// Starts the update whose deltas are in the mutation buffer.
     @inline(never)
-    func countFast(
+    func updateCountersFast(
         _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
     ) throws -> FastOutcome {
         // The general path keeps updates of a table with a change feed from overlapping a truncation.
@@ -18,7 +18,7 @@ extension ShardExecutor {
         let work: PartitionWork = PartitionWork(
             table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
         let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, requested: nil, host.time)
-        let pending: PendingCount = PendingCount(observer, tag: tag, byteCount: buffers.mutation.count)
+        let pending: PendingCounterUpdate = PendingCounterUpdate(observer, tag: tag, byteCount: buffers.mutation.count)
         host.background.run("count in a partition", on: loop) { [writer] in
             do {
                 try await writer.writeCounters([work], level, deadline, nil)
@@ -30,7 +30,7 @@ extension ShardExecutor {
 }
 
 /// The observer of a pending counter update. `Sendable` is unchecked because it is confined to its event loop.
-private final class PendingCount: @unchecked Sendable {
+private final class PendingCounterUpdate: @unchecked Sendable {
     private let observer: any FastObserver
     private let tag: UInt64
     private let byteCount: Int

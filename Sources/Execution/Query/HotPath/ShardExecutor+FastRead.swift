@@ -16,7 +16,7 @@ extension ShardExecutor {
     public func readFast(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver, into output: inout ByteWriter
     ) throws -> FastOutcome {
-        guard request.isUnderstood, statement.isRead else { return .notFast }
+        guard request.isSupported, statement.isRead else { return .notFast }
         guard statement.isOneRow else { return readSlice(statement, request, observer, into: &output) }
         let level: Consistency = request.parameters.consistency
         try buffers.locate(request, expecting: statement.prepared.markerNames.count)
@@ -26,8 +26,8 @@ extension ShardExecutor {
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.isReadHere(at: level) else { return try readWithOthers(statement, request, plan, token, observer) }
-        let answer: RowAnswer = try readRow(statement, token)
+        guard plan.isReadHere(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
+        let answer: SingleRowResult = try readRow(statement, token)
         if case .needsCursor = answer { return .notFast }
         guard store.isLastReadDurable else {
             return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
@@ -39,7 +39,7 @@ extension ShardExecutor {
     }
 
     @inline(__always)
-    private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> RowAnswer {
+    private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> SingleRowResult {
         let buffers: FastBuffers = self.buffers
         return try statement.store.readRow(
             token: token, key: buffers.key.span, clustering: buffers.clustering.span, columns: statement.wantedColumns,
@@ -67,7 +67,7 @@ extension ShardExecutor {
 
     /// Reads the local version of the row and compares it with the digests of other replicas.
     @inline(never)
-    private func readWithOthers(
+    private func readWithPeers(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token,
         _ observer: any FastObserver
     ) throws -> FastOutcome {
@@ -77,7 +77,7 @@ extension ShardExecutor {
         guard group.isMet(by: alive) else {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)
         }
-        let answer: RowAnswer = try readRow(statement, token)
+        let answer: SingleRowResult = try readRow(statement, token)
         if case .needsCursor = answer { return .notFast }
         guard !store.isLastReadDoubtful, let pending = coordination.rowReads.take() else { return .notFast }
         let buffers: FastBuffers = self.buffers
@@ -109,7 +109,7 @@ extension ShardExecutor {
     /// - Parameter now: seconds since 1970, or nil to read the clock only if the row needs it.
     @inline(never)
     func respond(
-        _ answer: RowAnswer, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
+        _ answer: SingleRowResult, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
         into output: inout ByteWriter
     ) throws {
         let count = output.beginRows(

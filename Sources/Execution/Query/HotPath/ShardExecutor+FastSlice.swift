@@ -22,7 +22,7 @@ extension ShardExecutor {
 
     /// Whether the group's slice reads have taken about a millisecond, so that its remaining requests must wait.
     @inlinable
-    package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsInAMillisecond }
+    package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsPerYield }
 
     @inline(never)
     func readSlice(
@@ -48,7 +48,7 @@ extension ShardExecutor {
         if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, limit: limit, observer) }
         let cursor: ReadCursor = statement.store.cursor(command)
         lendRows(to: run)
-        defer { takeRows(from: run) }
+        defer { reclaimRows(from: run) }
         run.restart(
             nowMicroseconds: time.wallMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
         let turns: (alone: Int, compared: Int) = ShardExecutor.sliceTurnLimit
@@ -77,7 +77,7 @@ extension ShardExecutor {
             statement.pages.missed()
         } else {
             statement.pages.fitted()
-            cursor.noteEnd(rows: run.rowCount, tombstones: run.tombstoneCount)
+            cursor.recordCompletion(rows: run.rowCount, tombstones: run.tombstoneCount)
         }
         return outcome
     }
@@ -89,9 +89,9 @@ extension ShardExecutor {
     ) -> Bool {
         guard let run = statement.run, !page.isDigest else { return false }
         lendRows(to: run)
-        defer { takeRows(from: run) }
+        defer { reclaimRows(from: run) }
         run.restart(nowMicroseconds: nowMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
-        run.tombstones.add(page.leftOut.tombstoneCount)
+        run.tombstones.add(page.omitted.tombstoneCount)
         let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
         guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.alone) else { return false }
         if let last = page.covered?.clustering {
@@ -109,10 +109,10 @@ extension ShardExecutor {
     /// All statements share one row buffer.
     private func lendRows(to run: SelectRun) { swap(&run.rows, &buffers.row) }
 
-    private func takeRows(from run: SelectRun) {
+    private func reclaimRows(from run: SelectRun) {
         swap(&run.rows, &buffers.row)
         buffers.row.removeAll(keepingAtMost: FastBuffers.keptByteCount)
-        run.forgetRows()
+        run.releaseRowMemory()
     }
 
     /// Fills the page. Returns whether another page may follow, or nil if the read needs the general path.
@@ -125,8 +125,8 @@ extension ShardExecutor {
             switch progress {
             case .finished: return false
             case .pageIsFull: return !run.isDone
-            case .pausing where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsInATurn
-            case .pausing, .blocked: return nil
+            case .yielding where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsPerYield
+            case .yielding, .blocked: return nil
             }
         }
         return nil
@@ -145,10 +145,10 @@ extension ShardExecutor {
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
             graceStart: statement.table.definition.options.graceStart(at: run.now),
             rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
-            tombstoneLimit: run.tombstoneLimit.left(after: 0))
+            tombstoneLimit: run.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
-        asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
+        asked.omitsDeadRows = coordination.view.messages.formats >= .liveRows
         let (writer, cursor) = (buffers.pageWriter(for: asked), statement.store.unmeteredCursor(asked.command))
         let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)
         turnStepCount &+= writer.stepCount

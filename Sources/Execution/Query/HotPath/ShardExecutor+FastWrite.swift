@@ -16,7 +16,7 @@ extension ShardExecutor {
     public func writeFast(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver
     ) throws -> FastOutcome {
-        guard request.isUnderstood, !statement.isRead else { return .notFast }
+        guard request.isSupported, !statement.isRead else { return .notFast }
         let level: Consistency = request.parameters.consistency
         let buffers: FastBuffers = self.buffers
         try buffers.locate(request, expecting: statement.prepared.markerNames.count)
@@ -30,9 +30,9 @@ extension ShardExecutor {
         guard let times = try times(statement, token, request.parameters.timestamp),
             try buffers.encodeMutation(statement, token, times)
         else { return .notFast }
-        if statement.isCounter { return try countFast(statement, token, level, observer, request.tag) }
+        if statement.isCounter { return try updateCountersFast(statement, token, level, observer, request.tag) }
         guard plan.isWrittenHere(at: level) else {
-            return try writeWithOthers(statement, plan, level, observer, request.tag)
+            return try writeWithPeers(statement, plan, level, observer, request.tag)
         }
         do throws(ReplicaError) {
             // Planned and applied in one iteration of the event loop, so the ticket needs no epochs.
@@ -44,7 +44,7 @@ extension ShardExecutor {
             return .written(position)
         } catch {
             if case .storage(.overloaded) = error { return .noRoom }
-            throw coordination.view.refusal(error, statement.table, .simple, level)
+            throw coordination.view.rejectionError(error, statement.table, .simple, level)
         }
     }
 
@@ -65,7 +65,7 @@ extension ShardExecutor {
     }
 
     @inline(never)
-    private func writeWithOthers(
+    private func writeWithPeers(
         _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ observer: any FastObserver,
         _ tag: UInt64
     ) throws -> FastOutcome {
@@ -171,7 +171,7 @@ extension FastBuffers {
     private func encodePlainCells(_ cells: UnsafeMutableBufferPointer<FastCell>, from first: Int) -> Int {
         guard let start = body.baseAddress, let base = cells.baseAddress else { return first }
         // Each value occurs once in the request, preceded by four bytes.
-        var room: ReservedRoom = mutation.room(for: body.count &+ cells.count)
+        var room: ReservedBytes = mutation.room(for: body.count &+ cells.count)
         var cell: UnsafeMutablePointer<FastCell> = unsafe base + first
         while unsafe cell < base + cells.count, unsafe cell.pointee.source >= 0 {
             let wire: WireValue = unsafe value(Int(cell.pointee.source))

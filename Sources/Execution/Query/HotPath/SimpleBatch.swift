@@ -13,8 +13,8 @@ package struct SimpleBatch: Sendable {
     package fileprivate(set) var statements: [PreparedStatement] = []
     fileprivate(set) var works: [PartitionWork] = []
     /// Indexes into `works`, by a hash of table and token. The first partition, usually the only one, is omitted.
-    private var places: [UInt64: Int] = [:]
-    private var firstName: UInt64?
+    private var workIndexes: [UInt64: Int] = [:]
+    private var firstHash: UInt64?
     private let statementCount: Int
 
     private static let reservedByteLimit: Int = 16 << 10
@@ -28,13 +28,13 @@ package struct SimpleBatch: Sendable {
     fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
-        guard let place = name == firstName ? 0 : places[name] else {
+        guard let place = name == firstHash ? 0 : workIndexes[name] else {
             var bytes: [UInt8] = []
             if works.isEmpty {
-                firstName = name
+                firstHash = name
                 bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
             } else {
-                places[name] = works.count
+                workIndexes[name] = works.count
             }
             bytes.append(contentsOf: mutation)
             works.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
@@ -71,7 +71,7 @@ extension ShardExecutor {
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {
         var part = FastRequest(request.parameters, body: body, version: version)
-        guard part.isUnderstood, request.type != .counter else { return nil }
+        guard part.isSupported, request.type != .counter else { return nil }
         let timestamp: Int64 = context.timestamp ?? nextTimestamp()
         if context.timestamp == nil, dataClock.needsCare { return nil }
         var batch = SimpleBatch(statementCount: request.statementCount)
@@ -103,12 +103,12 @@ extension ShardExecutor {
     package func write(
         _ batch: SimpleBatch, _ kind: BatchStatement.Kind, _ context: RequestContext
     ) async throws -> QueryResult {
-        try refuseWriteIfStale(context)
+        try rejectWriteIfStale(context)
         if isGuarded {
             try chargeRole(context, statementCount: batch.statements.count)
             try chargeWrites(batch.works, context)
         }
-        defer { requests.noteBatch(kind.statisticsPlace, partitions: batch.works.count) }
+        defer { requests.noteBatch(kind.statisticsIndex, partitions: batch.works.count) }
         if writer.writesToFeed(batch.works) {
             return try await writer.betweenTruncations(of: batch.works, context) {
                 try await writer.writeUnconditionally(batch.works, kind, context)

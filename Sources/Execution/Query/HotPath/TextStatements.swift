@@ -29,7 +29,7 @@ final class TextStatements {
     /// The last request, followed by its values.
     private var body = ByteWriter(capacity: 1_024)
 
-    func forget() { entries = [:] }
+    func removeAll() { entries = [:] }
 
     /// Returns the prepared statement for a text, or nil until it is known to be simple.
     ///
@@ -45,7 +45,7 @@ final class TextStatements {
         guard var entry = entries[key], entry.keyspace == keyspace,
             entry.outline.withUnsafeBytes({ ByteOrder.compare($0, bytes) == 0 })
         else {
-            if entries.count >= TextStatements.countLimit { forget() }
+            if entries.count >= TextStatements.countLimit { removeAll() }
             entries[key] = Entry(outline: [UInt8](bytes), keyspace: keyspace)
             return nil
         }
@@ -100,7 +100,7 @@ extension ShardExecutor {
     public func fastStatement(text: UnsafeRawBufferPointer, keyspace: String?, _ request: inout FastRequest)
         -> FastStatement?
     {
-        guard request.isUnderstood, request.body.count <= TextStatements.byteLimit,
+        guard request.isSupported, request.body.count <= TextStatements.byteLimit,
             let prepared = texts.statement(text, keyspace: keyspace, catalog), let statement = fastStatement(prepared),
             texts.bind(&request, text, prepared)
         else { return nil }

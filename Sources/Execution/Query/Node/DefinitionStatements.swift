@@ -6,7 +6,7 @@ package import DataModel
 package protocol SchemaStatements: Sendable {
     /// - Parameter creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
     func apply(
-        _ statement: Statement, keyspace: String?, by creator: Actor?, guardrails: SchemaGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: SchemaGuardrails
     ) async throws -> QueryResult
 
     /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.
@@ -19,9 +19,9 @@ package protocol SchemaStatements: Sendable {
 /// Executes the statements that change or list roles and permissions. The `Definitions` target implements it.
 package protocol RoleStatements: Sendable {
     /// Returns the result of a LIST statement, or nil for any other statement.
-    func list(_ statement: Statement, by actor: Actor, keyspace: String?, _ schema: Schema) throws(CQLError)
+    func list(_ statement: Statement, by actor: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
 
     /// Executes a statement that changes roles or permissions.
-    func apply(_ statement: Statement, by actor: Actor, keyspace: String?) async throws -> QueryResult
+    func apply(_ statement: Statement, by actor: Principal, keyspace: String?) async throws -> QueryResult
 }

@@ -15,11 +15,11 @@ package actor LiveSchema {
     private var catalog: Catalog
     private let localDatacenter: String
     private let group: ShardGroup
-    private let tellClients: @Sendable (SchemaChange) -> Void
+    private let notifyClients: @Sendable (SchemaChange) -> Void
     /// Tables that storage was asked to create for a schema that is not published yet.
     private var unpublished: [UUID] = []
     /// Dropped tables that storage may still have, in the order in which they were dropped.
-    private var gone: [UUID] = []
+    private var droppedTableIDs: [UUID] = []
 
     package init(
         catalog: Catalog, localDatacenter: String, group: ShardGroup,
@@ -28,11 +28,11 @@ package actor LiveSchema {
         self.catalog = catalog
         self.localDatacenter = localDatacenter
         self.group = group
-        self.tellClients = tellClients
+        self.notifyClients = tellClients
     }
 
     /// Returns the schema that statements see: the cluster's `shared` schema plus this node's local keyspaces.
-    package static func whole(_ shared: Schema) -> Schema {
+    package static func withLocalKeyspaces(_ shared: Schema) -> Schema {
         // Nodes with the same shared schema report the same version, regardless of their local keyspaces.
         SystemTables.merged(in: shared)
     }
@@ -40,43 +40,43 @@ package actor LiveSchema {
     /// Applies a schema. Returns when every shard uses it and storage has tried to remove the dropped tables.
     ///
     /// - Throws: a storage error. Nothing is published in that case, and the next call retries.
-    package func follow(_ shared: Schema) async throws {
-        let schema: Schema = LiveSchema.whole(shared)
+    package func apply(_ shared: Schema) async throws {
+        let schema: Schema = LiveSchema.withLocalKeyspaces(shared)
         let difference = SchemaDifference(from: catalog.schema, to: schema)
         if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
-            if gone.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
+            if droppedTableIDs.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
                 // This reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
                 if table.incarnation == 0 { try await group.engine.dropTable(id: table.id) }
-                gone.removeAll { $0 == table.id }
+                droppedTableIDs.removeAll { $0 == table.id }
             }
             if !unpublished.contains(table.id) { unpublished.append(table.id) }
             try await group.engine.createTable(
                 table, isLogged: schema.keyspaces[table.keyspace]?.logsWrites(to: table) ?? true)
         }
         for table in difference.alteredTables { try await group.engine.alterTable(table) }
-        try await followDurability(schema)
+        try await applyDurability(schema)
         let next = Catalog(schema, localDatacenter: localDatacenter, after: catalog)
         try await group.publish(next)
         catalog = next
         // Tables that an earlier call created but could not publish have now been recreated or are obsolete.
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
-        gone += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
+        droppedTableIDs += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
         unpublished = []
-        await removeGoneTables()
-        for event in difference.events { tellClients(event) }
+        await removeDroppedTables()
+        for event in difference.events { notifyClients(event) }
     }
 
     /// Removes dropped tables from storage. Returns the first error, or nil if all were removed.
     ///
     /// Statements do not see them either way, so a full disk does not block the caller.
     @discardableResult
-    package func removeGoneTables() async -> (any Error)? {
+    package func removeDroppedTables() async -> (any Error)? {
         var failure: (any Error)?
-        for id in gone {
+        for id in droppedTableIDs {
             do throws(StorageError) {
                 try await group.engine.dropTable(id: id)
-                gone.removeAll { $0 == id }
+                droppedTableIDs.removeAll { $0 == id }
             } catch { failure = failure ?? error }
             await group.coordination.forget([id])
         }
@@ -84,10 +84,10 @@ package actor LiveSchema {
     }
 
     /// Whether storage still has dropped tables.
-    package var hasGoneTables: Bool { !gone.isEmpty }
+    package var hasDroppedTables: Bool { !droppedTableIDs.isEmpty }
 
     /// Updates the tables of keyspaces whose `durable_writes` has changed.
-    private func followDurability(_ schema: Schema) async throws {
+    private func applyDurability(_ schema: Schema) async throws {
         for keyspace in schema.sortedKeyspaces {
             guard let before = catalog.schema.keyspaces[keyspace.name], before.durableWrites != keyspace.durableWrites
             else { continue }

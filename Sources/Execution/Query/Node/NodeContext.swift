@@ -19,13 +19,13 @@ public final class NodeContext: @unchecked Sendable {
         let settings: @Sendable () -> [String: String]
         let access: @Sendable () -> AccessRules
         /// Returns the rows of a table in `system_views`.
-        let liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row]
+        let liveRows: @Sendable (_ table: String) async throws -> [NodeStateTables.Row]
 
         package init(
             present: @escaping @Sendable (Schema) -> (LocalNodeDescription, [PeerDescription]),
             clients: @escaping @Sendable () -> [ClientDescription],
             settings: @escaping @Sendable () -> [String: String], access: @escaping @Sendable () -> AccessRules,
-            liveRows: @escaping @Sendable (_ table: String) async throws -> [LiveViews.Row]
+            liveRows: @escaping @Sendable (_ table: String) async throws -> [NodeStateTables.Row]
         ) {
             self.present = present
             self.clients = clients
@@ -46,7 +46,7 @@ public final class NodeContext: @unchecked Sendable {
     /// Called for reads that scan too many tombstones.
     package let noteTombstones: @Sendable (TombstoneReport) -> Void
     /// Sends traces to a collector, if one is configured.
-    package let exportTrace: (@Sendable (TraceStory) -> Void)?
+    package let exportTrace: (@Sendable (CompletedTrace) -> Void)?
     /// Executes a backup statement whose permissions have been checked. Backup jobs start after the shards.
     package var runBackup: LateBinding<BackupRunner> = LateBinding()
 
@@ -54,7 +54,7 @@ public final class NodeContext: @unchecked Sendable {
         local: LocalNodeDescription, host: Host, sources: Sources, schemaChanges: any SchemaStatements,
         roleChanges: (any RoleStatements)?, limits: QueryLimits,
         noteTombstones: @escaping @Sendable (TombstoneReport) -> Void,
-        exportTrace: (@Sendable (TraceStory) -> Void)?
+        exportTrace: (@Sendable (CompletedTrace) -> Void)?
     ) {
         self.local = local
         self.time = host.time
@@ -73,7 +73,7 @@ public final class NodeContext: @unchecked Sendable {
     /// least the rows that `commands` request.
     package func computedRows(
         _ table: CompiledTable, _ schema: Schema, _ commands: [ReadCommand], sizeEstimates: [SizeEstimate],
-        live: [LiveViews.Row]
+        live: [NodeStateTables.Row]
     ) throws -> Memtable {
         let memtable = Memtable(table: table.definition.id)
         guard let computed = SystemTables.computedTable(table.keyspace, table.name) else { return memtable }

@@ -31,7 +31,7 @@ extension ShardExecutor {
     /// Randomly decides whether to trace a request whose client did not ask for it (`ShardGroup.traceProbability`).
     ///
     /// Called only while `traceThreshold` is not 0.
-    package func drawsTrace() -> Bool {
+    package func shouldSampleTrace() -> Bool {
         host.entropy.next() <= traceThreshold
     }
 
@@ -42,20 +42,20 @@ extension ShardExecutor {
 
     /// How long to wait for replica responses that arrive after the client's response. Clients wait for the session row
     /// before reading a trace, and some drivers time out quickly.
-    private static let settlingLimit: Duration = .milliseconds(50)
+    private static let traceEventTimeout: Duration = .milliseconds(50)
     /// Events that arrive later than this are omitted.
-    private static let latestLimit: Duration = .seconds(12)
+    private static let lateTraceEventTimeout: Duration = .seconds(12)
 
     /// Stores the trace of a request that has just finished. The client does not wait for it.
     ///
     /// - Parameter isStored: whether to write it to `system_traces`. A configured collector receives every trace.
-    package func keep(_ trace: RequestTrace, of request: TracedRequest, isStored: Bool = true) {
+    package func saveTrace(_ trace: RequestTrace, of request: TracedRequest, isStored: Bool = true) {
         let duration: Int64 = trace.elapsedMicroseconds
         host.background.run("keep a trace", on: loop) { [self] in
-            await trace.settle(within: ShardExecutor.settlingLimit, on: loop)
+            await trace.settle(within: ShardExecutor.traceEventTimeout, on: loop)
             let events: [TraceEvent] = trace.takeEvents()
             node.exportTrace?(
-                TraceStory(
+                CompletedTrace(
                     id: trace.id, startedMicroseconds: trace.startedMicroseconds, durationMicroseconds: duration,
                     source: trace.source, request: request, events: events))
             guard isStored else { return }
@@ -65,7 +65,7 @@ extension ShardExecutor {
                 try await tables.store(events, of: trace)
                 try await tables.storeSession(trace, request, duration)
                 guard trace.hasOpenMessages else { return }
-                await trace.settle(within: ShardExecutor.latestLimit, on: loop)
+                await trace.settle(within: ShardExecutor.lateTraceEventTimeout, on: loop)
                 try await tables.store(trace.takeEvents(), of: trace)
             } catch {
                 // Tracing is best effort, and the traced request has already been answered.
@@ -86,7 +86,7 @@ private struct TraceStore {
                 + "parameters, request, started_at) VALUES (?, 'QUERY', ?, ?, ?, ?, ?, ?, ?) USING TTL "
                 + "\(TraceStore.timeToLiveSeconds)", keyspace: nil)
         let pairs = request.parameters.map { name, value in
-            (key: Array(name.utf8), value: Array(StatementSecrets.hidden(value).utf8))
+            (key: Array(name.utf8), value: Array(StatementSecrets.redacted(value).utf8))
         }
         let source: SocketAddress = trace.source
         _ = try await executor.execute(

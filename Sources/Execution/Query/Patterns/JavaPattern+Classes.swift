@@ -29,7 +29,7 @@ extension JavaPattern {
     /// Reads a class after its opening bracket.
     mutating func characterClass(depth: Int) throws(Malformed) -> CharacterClass {
         guard depth < JavaPattern.maximumClassDepth else { throw Malformed() }
-        let isInverted: Bool = take("^")
+        let isInverted: Bool = consume("^")
         var lookaheads: String = ""
         var isSubtracted: Bool = false
         var operand = CharacterClass()
@@ -64,7 +64,7 @@ extension JavaPattern {
         if scalar == "\\", let set = try predefinedClass() { return set }
         let first: UInt32 = scalar == "\\" ? try escapedCharacter() : scalar.value
         let isRange: Bool =
-            ![["-", "]"], ["-", "["], ["-", "-", "["]].contains { rest.starts(with: $0) } && take("-")
+            ![["-", "]"], ["-", "["], ["-", "-", "["]].contains { rest.starts(with: $0) } && consume("-")
         guard isRange else { return CharacterClass(members: range(first, first)) }
         guard let end = nextSignificant() else { throw Malformed() }
         let last: UInt32 = end == "\\" ? try escapedCharacter() : end.value
@@ -84,9 +84,9 @@ extension JavaPattern {
     /// Reads `:alpha:]` and the like if it comes next.
     private mutating func posixClass() -> CharacterClass? {
         let start: ArraySlice<Unicode.Scalar> = rest
-        if take(":") {
-            let isInverted: Bool = take("^")
-            if let set = posix(take { ("a"..."z").contains($0) }, isUnicode: flags.hasUnicodeClasses), take(":]") {
+        if consume(":") {
+            let isInverted: Bool = consume("^")
+            if let set = posix(consume { ("a"..."z").contains($0) }, isUnicode: flags.hasUnicodeClasses), consume(":]") {
                 return isInverted ? set.inverted : set
             }
         }
@@ -105,7 +105,7 @@ extension JavaPattern {
         case "w", "W": set = posix("word", isUnicode: flags.hasUnicodeClasses)
         case "h", "H": set = CharacterClass(members: #"\h"#)
         case "v", "V": set = CharacterClass(members: #"\v"#)
-        default: set = property(take("{") ? try text(until: "}") : rest.popFirst().map { String($0) } ?? "")
+        default: set = property(consume("{") ? try text(until: "}") : rest.popFirst().map { String($0) } ?? "")
         }
         guard let set else { throw Malformed() }
         return letter < "a" ? set.inverted : set

@@ -111,16 +111,16 @@ struct JavaPattern {
         items.removeLast(items.reversed().prefix(while: \.isEmpty).count)
         guard let last = items.last, last != "(" else { throw Malformed() }
         if last != ")" { items[items.count - 1] = "(?C)" + last }
-        return counts + (take("?") ? "?" : take("+") ? "+" : "") + "(?C)"
+        return counts + (consume("?") ? "?" : consume("+") ? "+" : "") + "(?C)"
     }
 
     /// Reads the rest of `{n}`, `{n,}` or `{n,m}`. Returns nil, and consumes nothing, for anything else.
     private mutating func counts() -> String? {
         let start: ArraySlice<Unicode.Scalar> = rest
-        let minimum: String = take { ("0"..."9").contains($0) }
-        let comma: String = take(",") ? "," : ""
-        let maximum: String = take { ("0"..."9").contains($0) }
-        guard take("}"), !minimum.isEmpty || !maximum.isEmpty else {
+        let minimum: String = consume { ("0"..."9").contains($0) }
+        let comma: String = consume(",") ? "," : ""
+        let maximum: String = consume { ("0"..."9").contains($0) }
+        guard consume("}"), !minimum.isEmpty || !maximum.isEmpty else {
             rest = start
             return nil
         }
@@ -129,31 +129,31 @@ struct JavaPattern {
     }
 
     private mutating func group() throws(Malformed) -> String {
-        if take("?#") {
+        if consume("?#") {
             _ = try text(until: ")")
             return ""
         }
         outerFlags.append(flags)
-        guard take("?") else {
+        guard consume("?") else {
             groupCount += 1
             return "("
         }
-        for kind in [":", "=", "!", ">", "<=", "<!"] where take(kind) { return "(?" + kind }
-        if take("<") || take("P<") {
+        for kind in [":", "=", "!", ">", "<=", "<!"] where consume(kind) { return "(?" + kind }
+        if consume("<") || consume("P<") {
             groupCount += 1
             return "(?<\(try name(until: ">"))>"
         }
         try readFlags()
         let letterCase: String = flags.ignoresCase && flags.hasUnicodeCase ? "(?i" : "(?-i"
-        if take(":") { return letterCase + ":" }
-        guard take(")") else { throw Malformed() }
+        if consume(":") { return letterCase + ":" }
+        guard consume(")") else { throw Malformed() }
         outerFlags.removeLast()
         return letterCase + ")"
     }
 
     private mutating func readFlags() throws(Malformed) {
         var isOn: Bool = true
-        for letter in take(while: { $0 != ":" && $0 != ")" }).unicodeScalars {
+        for letter in consume(while: { $0 != ":" && $0 != ")" }).unicodeScalars {
             switch letter {
             case "-" where isOn: isOn = false
             case "i": flags.ignoresCase = isOn
@@ -173,13 +173,13 @@ struct JavaPattern {
     private mutating func escape() throws(Malformed) -> String {
         if let set = try predefinedClass() { return set.pattern }
         let word: String = JavaPattern.wordCharacter
-        if take("b") { return "(?:(?<=\(word))(?!\(word))|(?<!\(word))(?=\(word)))" }
-        if take("B") { return "(?:(?<=\(word))(?=\(word))|(?<!\(word))(?!\(word)))" }
-        if take("Z") { return endOfLastLine }
-        for letter in ["A", "G", "z"] where take(letter) { return "(?:\\\(letter))" }
-        if take("R") { return #"(?:\r\n|\v)"# }
-        if take("X") { return #"(?:(?C)\X(?C))"# }
-        if take("k<") { return backReference(to: try name(until: ">")) }
+        if consume("b") { return "(?:(?<=\(word))(?!\(word))|(?<!\(word))(?=\(word)))" }
+        if consume("B") { return "(?:(?<=\(word))(?=\(word))|(?<!\(word))(?!\(word)))" }
+        if consume("Z") { return endOfLastLine }
+        for letter in ["A", "G", "z"] where consume(letter) { return "(?:\\\(letter))" }
+        if consume("R") { return #"(?:\r\n|\v)"# }
+        if consume("X") { return #"(?:(?C)\X(?C))"# }
+        if consume("k<") { return backReference(to: try name(until: ">")) }
         guard let first = rest.first, ("1"..."9").contains(first) else { return literal(try escapedCharacter()) }
         var number: Int = 0
         // Further digits belong to the number only if there is such a group.
@@ -197,7 +197,7 @@ struct JavaPattern {
 
     /// Reads an escape that stands for one code point, after its backslash.
     mutating func escapedCharacter() throws(Malformed) -> UInt32 {
-        if take("x{") || take("u{") { return try JavaPattern.number(try text(until: "}"), radix: 16) }
+        if consume("x{") || consume("u{") { return try JavaPattern.number(try text(until: "}"), radix: 16) }
         guard let scalar = rest.popFirst() else { throw Malformed() }
         switch scalar {
         case "a": return 0x07
@@ -216,7 +216,7 @@ struct JavaPattern {
         case "x": return try digits(2, radix: 16)
         case "u":
             let high: UInt32 = try digits(4, radix: 16)
-            guard (0xD800...0xDBFF).contains(high), take("\\u") else { return high }
+            guard (0xD800...0xDBFF).contains(high), consume("\\u") else { return high }
             let low: UInt32 = try digits(4, radix: 16)
             guard (0xDC00...0xDFFF).contains(low) else { throw Malformed() }
             return 0x10000 + (high - 0xD800) << 10 + (low - 0xDC00)
@@ -241,20 +241,20 @@ struct JavaPattern {
     }
 
     /// Consumes `text` if it comes next, and returns whether it did.
-    mutating func take(_ text: String) -> Bool {
+    mutating func consume(_ text: String) -> Bool {
         guard rest.starts(with: text.unicodeScalars) else { return false }
         rest.removeFirst(text.unicodeScalars.count)
         return true
     }
 
-    mutating func take(while isWanted: (Unicode.Scalar) -> Bool) -> String {
+    mutating func consume(while isWanted: (Unicode.Scalar) -> Bool) -> String {
         var text: String = ""
         while let scalar = rest.first, isWanted(scalar) { text.unicodeScalars.append(rest.removeFirst()) }
         return text
     }
 
     mutating func text(until end: Unicode.Scalar) throws(Malformed) -> String {
-        let text: String = take { $0 != end }
+        let text: String = consume { $0 != end }
         guard rest.popFirst() != nil else { throw Malformed() }
         return text
     }

@@ -31,18 +31,18 @@ struct AnalyzedFilter: Sendable {
     }
 
     /// Returns one entry per filter, or an empty array if no filter analyzes text. An entry is nil for a filter without
-    /// analysis, and for one with an invalid value, which `Filter.admits` then reports.
+    /// analysis, and for one with an invalid value, which `Filter.matches` then reports.
     static func all(of filters: [Filter], _ bindings: Bindings) -> [AnalyzedFilter?] {
         guard filters.contains(where: \.analyzesText) else { return [] }
         return filters.map { $0.analyzesText ? try? AnalyzedFilter($0, bindings) : nil }
     }
 
-    func admits(_ value: [UInt8]) throws(CQLError) -> Bool {
+    func matches(_ value: [UInt8]) throws(CQLError) -> Bool {
         var known: RowWords = []
-        return try admits(value, &known)
+        return try matches(value, &known)
     }
 
-    func admits(_ value: [UInt8], _ known: inout RowWords) throws(CQLError) -> Bool {
+    func matches(_ value: [UInt8], _ known: inout RowWords) throws(CQLError) -> Bool {
         guard let analysis = filter.analysis else { return query?.matches(value) ?? false }
         return switch filter.check {
         case .like: words(of: value, analysis, &known).contains { patterns?.matches($0) ?? false }

@@ -10,7 +10,7 @@ package struct BackupPlan: Sendable {
 
     /// - Parameter keyspace: the session's keyspace. A restore target defaults to the source's keyspace instead.
     package init(_ written: BackupStatement, keyspace: String?) throws(CQLError) {
-        if let url = written.destination, StatementSecrets.areIn(url: url) {
+        if let url = written.destination, StatementSecrets.containsSecrets(url: url) {
             throw .invalid(
                 message: "A destination cannot have credentials, a port or a query. \(Self.credentialsAdvice)")
         }
@@ -39,7 +39,7 @@ package struct BackupPlan: Sendable {
 
     /// Rejects a client that lacks a permission. The permissions for an existing job or schedule depend on its scope,
     /// and are checked when it is looked up.
-    package func check(_ rights: BackupRights) throws(CQLError) {
+    package func check(_ rights: BackupAuthorizer) throws(CQLError) {
         switch statement.action {
         case .backup(let scope, _), .createSchedule(_, let scope, _, _): try rights.require(.backup, on: scope)
         case .restore(let source, _, let target, _):

@@ -5,9 +5,9 @@ extension CQLType {
     var isCollection: Bool { kind == .list || kind == .set || kind == .map }
 
     /// Whether the type is or contains `duration`.
-    package var holdsDurations: Bool { kind == .duration || parts.contains(where: \.holdsDurations) }
+    package var containsDurations: Bool { kind == .duration || parts.contains(where: \.containsDurations) }
 
-    func refuseCompositeRange() throws(CQLError) {
+    func rejectCompositeRange() throws(CQLError) {
         guard hasCompositeOrder else { return }
         throw .invalid(
             message: "Slice restrictions are not supported on CompositeType and DynamicCompositeType; use a tuple")

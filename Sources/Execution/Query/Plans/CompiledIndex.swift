@@ -17,14 +17,14 @@ package final class CompiledIndex: Sendable {
     private var type: CQLType { column.type }
     private var isText: Bool { type == .text || type == .ascii }
     /// Whether it is a vector index, which serves only ANN queries.
-    var isOfVectors: Bool {
+    var isVectorIndex: Bool {
         if case .vector = type { return definition.family == .attached }
         return false
     }
 
     /// Whether it serves range restrictions without ALLOW FILTERING, which requires the same value order as Cassandra's
     /// index.
-    private var hasRanges: Bool {
+    private var servesRanges: Bool {
         switch definition.family {
         case .plain: return false
         case .sasi: return !isText
@@ -39,11 +39,11 @@ package final class CompiledIndex: Sendable {
 
     /// Returns whether it serves a restriction without ALLOW FILTERING, following Cassandra's rules for the index type.
     func serves(_ check: Filter.Check) -> Bool {
-        if isOfVectors { return false }
+        if isVectorIndex { return false }
         if definition.isFullText { return check.textCondition != nil }
         switch (check, definition.part) {
         case (.compare(.equal, _), .whole), (.compare(.equal, _), .full): return target.analysis?.splitsText != true
-        case (.compare, .whole), (.between, .whole): return hasRanges
+        case (.compare, .whole), (.between, .whole): return servesRanges
         case (.contains, .values), (.containsKey, .keys), (.entry(_, .equal, _, _, _), .entries): return true
         case (.like, .whole): return definition.family == .sasi && isText
         default: return false
@@ -73,9 +73,9 @@ package final class CompiledIndex: Sendable {
     }
 
     /// Returns whether it can find the rows that match a restriction, even if that restriction needs ALLOW FILTERING.
-    func finds(_ check: Filter.Check) -> Bool {
+    func canSearch(_ check: Filter.Check) -> Bool {
         if serves(check) { return true }
-        if isOfVectors || target.analysis != nil || definition.isFullText { return false }
+        if isVectorIndex || target.analysis != nil || definition.isFullText { return false }
         switch check {
         case .compare(let comparison, _): return definition.part == .whole && comparison != .notEqual
         case .isIn, .between: return definition.part == .whole

@@ -9,11 +9,11 @@ package struct Filter: Sendable {
         case compare(ComparisonOperator, Expression)
         case isIn(Membership)
         case isNotIn(Membership)
-        case contains(Expression, element: ComparableForm)
-        case containsKey(Expression, element: ComparableForm)
-        case notContains(Expression, element: ComparableForm)
-        case notContainsKey(Expression, element: ComparableForm)
-        case entry(key: Expression, ComparisonOperator, Expression, keyForm: ComparableForm, valueForm: ComparableForm)
+        case contains(Expression, element: ByteComparableEncoding)
+        case containsKey(Expression, element: ByteComparableEncoding)
+        case notContains(Expression, element: ByteComparableEncoding)
+        case notContainsKey(Expression, element: ByteComparableEncoding)
+        case entry(key: Expression, ComparisonOperator, Expression, keyForm: ByteComparableEncoding, valueForm: ByteComparableEncoding)
         case between(Expression, Expression)
         case like(Expression)
         case text(TextCondition)
@@ -42,9 +42,9 @@ package struct Filter: Sendable {
     }
 
     /// Returns whether a row passes, given its value for the column (nil for null).
-    package func admits(_ value: [UInt8]?, _ bindings: borrowing Bindings) throws(CQLError) -> Bool {
+    package func matches(_ value: [UInt8]?, _ bindings: borrowing Bindings) throws(CQLError) -> Bool {
         guard let value else { return false }
-        if analysis != nil { return try AnalyzedFilter(self, bindings).admits(value) }
+        if analysis != nil { return try AnalyzedFilter(self, bindings).matches(value) }
         switch check {
         case .compare(let comparison, let expression):
             let wanted = try required(expression, bindings)
@@ -131,14 +131,14 @@ package struct Filter: Sendable {
     }
 
     private func contains(
-        _ value: [UInt8], _ wanted: [UInt8], _ form: ComparableForm, inKeys: Bool
+        _ value: [UInt8], _ wanted: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
     ) throws(CQLError) -> Bool {
         do throws(DecodingError) {
             return try column.type.collection(value, contains: wanted, form, inKeys: inKeys)
         } catch { throw .serverError(message: "A stored collection of column \(column.name) is corrupt") }
     }
 
-    private func entry(_ value: [UInt8], _ key: [UInt8], _ form: ComparableForm) throws(CQLError) -> [UInt8]? {
+    private func entry(_ value: [UInt8], _ key: [UInt8], _ form: ByteComparableEncoding) throws(CQLError) -> [UInt8]? {
         do throws(DecodingError) {
             var reader = try CollectionReader(value.span.bytes, isMap: true)
             while let candidate = try reader.next() {

@@ -95,8 +95,8 @@ package struct IndexUse: Sendable {
 
     private func like(_ text: [UInt8]) throws(CQLError) -> [IndexTerms] {
         let pattern = try LikePattern(text)
-        if !index.findsInfixes, pattern.isOpenBefore {
-            let shown: String = pattern.isOpenAfter ? "'%<term>%'" : "'%<term>'"
+        if !index.findsInfixes, pattern.hasLeadingWildcard {
+            let shown: String = pattern.hasTrailingWildcard ? "'%<term>%'" : "'%<term>'"
             throw .invalid(
                 message: "\(index.column.name) LIKE \(shown) \(String(decoding: pattern.text, as: UTF8.self)) is only "
                     + "supported on properly indexed columns")
@@ -104,7 +104,7 @@ package struct IndexUse: Sendable {
         let words: [[UInt8]] = try pattern.words(index.target.analysis)
         return words.flatMap { word -> [IndexTerms] in
             let beginning: [UInt8] = IndexTerm.beginning(word)
-            switch (pattern.isOpenBefore, pattern.isOpenAfter) {
+            switch (pattern.hasLeadingWildcard, pattern.hasTrailingWildcard) {
             case (false, false): return (try? IndexTerm.of(word.span.bytes, index.target.form)).map { [.one($0)] } ?? []
             case (false, true): return [.range(start: beginning, end: beginning + [0xFF])]
             case (true, let isOpenAfter):
@@ -152,7 +152,7 @@ struct IndexPlanner {
 
     /// Whether no filtering remains by Cassandra's rules: one legacy index, one SASI index, or all storage-attached
     /// indexes together serve every restriction.
-    var isServedWhole: Bool { !hasTuples && servesAll(conditions) || servesAll(tokenRangeFilters) }
+    var isFullyServed: Bool { !hasTuples && servesAll(conditions) || servesAll(tokenRangeFilters) }
 
     private func servesAll(_ written: [Filter]) -> Bool {
         guard !written.isEmpty else { return false }
@@ -187,7 +187,7 @@ struct IndexPlanner {
             }
             var range: IndexUse?
             for condition in conditions
-            where condition.column === index.column && index.finds(condition.check.simplified) {
+            where condition.column === index.column && index.canSearch(condition.check.simplified) {
                 if condition.check.isJoined {
                     if range == nil {
                         range = IndexUse(index: index, checks: [], comparesAsIPv6: condition.comparesAsIPv6)

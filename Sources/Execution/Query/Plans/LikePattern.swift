@@ -10,24 +10,24 @@ struct LikePattern: Equatable {
     private static let shortByteCount: Int = 16
 
     let text: ArraySlice<UInt8>
-    let isOpenBefore: Bool
-    let isOpenAfter: Bool
+    let hasLeadingWildcard: Bool
+    let hasTrailingWildcard: Bool
 
     init(_ pattern: [UInt8]) throws(CQLError) {
-        isOpenBefore = pattern.first == LikePattern.wildcard
-        isOpenAfter = pattern.count > 1 && pattern.last == LikePattern.wildcard
-        text = pattern.dropFirst(isOpenBefore ? 1 : 0).dropLast(isOpenAfter ? 1 : 0)
+        hasLeadingWildcard = pattern.first == LikePattern.wildcard
+        hasTrailingWildcard = pattern.count > 1 && pattern.last == LikePattern.wildcard
+        text = pattern.dropFirst(hasLeadingWildcard ? 1 : 0).dropLast(hasTrailingWildcard ? 1 : 0)
         if text.isEmpty { throw .invalid(message: "LIKE value can't be empty.") }
     }
 
     private init(_ text: ArraySlice<UInt8>, _ isOpenBefore: Bool, _ isOpenAfter: Bool) {
         self.text = text
-        self.isOpenBefore = isOpenBefore
-        self.isOpenAfter = isOpenAfter
+        self.hasLeadingWildcard = isOpenBefore
+        self.hasTrailingWildcard = isOpenAfter
     }
 
     /// Returns a pattern with the same wildcards and another text.
-    func looking(for text: [UInt8]) -> LikePattern { LikePattern(text[...], isOpenBefore, isOpenAfter) }
+    func looking(for text: [UInt8]) -> LikePattern { LikePattern(text[...], hasLeadingWildcard, hasTrailingWildcard) }
 
     /// Returns the words that the analysis produces from the text, or the text itself if there is no analysis.
     func words(_ analysis: TextAnalysis?) throws(CQLError) -> [[UInt8]] {
@@ -42,7 +42,7 @@ struct LikePattern: Equatable {
     }
 
     func matches(_ value: [UInt8]) -> Bool {
-        switch (isOpenBefore, isOpenAfter) {
+        switch (hasLeadingWildcard, hasTrailingWildcard) {
         case (false, false): value.elementsEqual(text)
         case (false, true): value.starts(with: text)
         case (true, false): value.count >= text.count && value.suffix(text.count).elementsEqual(text)

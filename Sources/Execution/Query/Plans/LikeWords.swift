@@ -13,28 +13,28 @@ struct LikeWords: Sendable {
     }
 
     private var nodes: [Node] = [Node()]
-    private let isOpenBefore: Bool
-    private let isOpenAfter: Bool
+    private let hasLeadingWildcard: Bool
+    private let hasTrailingWildcard: Bool
     /// Set instead of the trie if there is one word.
     private let only: LikePattern?
 
     /// - Parameter pattern: supplies the wildcards, which apply to each word.
     init(_ words: [[UInt8]], of pattern: LikePattern) {
-        isOpenBefore = pattern.isOpenBefore
-        isOpenAfter = pattern.isOpenAfter
+        hasLeadingWildcard = pattern.hasLeadingWildcard
+        hasTrailingWildcard = pattern.hasTrailingWildcard
         only = words.count == 1 ? pattern.looking(for: words[0]) : nil
         guard only == nil else { return }
         for word in words { insert(word) }
-        if isOpenBefore { linkFailures() }
+        if hasLeadingWildcard { linkFailures() }
     }
 
     func matches(_ word: [UInt8]) -> Bool {
         if let only { return only.matches(word) }
         var node: Int = 0
         for byte in word {
-            node = isOpenBefore ? advance(from: node, by: byte) : child(of: node, byte)
-            if node == 0, !isOpenBefore { return false }
-            if isOpenAfter, nodes[node].endsWord { return true }
+            node = hasLeadingWildcard ? advance(from: node, by: byte) : child(of: node, byte)
+            if node == 0, !hasLeadingWildcard { return false }
+            if hasTrailingWildcard, nodes[node].endsWord { return true }
         }
         return nodes[node].endsWord
     }

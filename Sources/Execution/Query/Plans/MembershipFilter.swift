@@ -6,7 +6,7 @@ struct MembershipFilter: Sendable {
     private let values: ValueSet
     private let isNegated: Bool
 
-    /// One entry for each filter. It is nil for other conditions, and for invalid values, which `Filter.admits` reports.
+    /// One entry for each filter. It is nil for other conditions, and for invalid values, which `Filter.matches` reports.
     static func all(of filters: [Filter], _ bindings: Bindings) -> [MembershipFilter?] {
         filters.map { MembershipFilter($0, bindings) }
     }
@@ -24,5 +24,5 @@ struct MembershipFilter: Sendable {
         self.values = ValueSet(values, filter.column.form, comparesScales: false)
     }
 
-    func admits(_ value: [UInt8]) -> Bool { values.contains(value) != isNegated }
+    func matches(_ value: [UInt8]) -> Bool { values.contains(value) != isNegated }
 }

@@ -46,7 +46,7 @@ package enum WriteCondition: Sendable {
     case columns([ColumnCondition])
 
     /// Whether it names a non-static column.
-    package var concernsRegulars: Bool {
+    package var hasRegularColumns: Bool {
         guard case .columns(let conditions) = self else { return false }
         return conditions.contains { $0.column.kind != .static }
     }
@@ -304,7 +304,7 @@ public final class FastWrite: Sendable {
 extension CQLType {
     /// Whether normalizing a value compares decimals. That can be slow, and the hot path has no `WorkMeter`.
     fileprivate var sortsDecimals: Bool {
-        if kind == .set || kind == .map, ComparableForm(parts[0]).hasDecimals { return true }
+        if kind == .set || kind == .map, ByteComparableEncoding(parts[0]).hasDecimals { return true }
         return parts.contains { $0.sortsDecimals }
     }
 }

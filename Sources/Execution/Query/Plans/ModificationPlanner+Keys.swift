@@ -4,7 +4,7 @@ import DataModel
 /// The clustering key that a write must specify, and the exceptions for compact tables.
 extension ModificationPlanner {
     /// Rejects clustering restrictions in a statement that modifies only static columns, which is probably a mistake.
-    func refuseClustering(_ restrictions: Restrictions, _ statement: String) throws(CQLError) {
+    func rejectClustering(_ restrictions: Restrictions, _ statement: String) throws(CQLError) {
         if restrictions.restrictsClustering {
             throw .invalid(
                 message: "Invalid restrictions on clustering columns since the \(statement) statement modifies only "
@@ -44,6 +44,6 @@ extension ModificationPlan.Kind {
 extension CompiledColumn {
     /// Checks a write whose clustering key starts with this column and is empty.
     func checkEmptyKey() throws(CQLError) {
-        if refusesEmptyKey { throw .invalid(message: "Invalid empty or null value for column \(name)") }
+        if rejectsEmptyKey { throw .invalid(message: "Invalid empty or null value for column \(name)") }
     }
 }

@@ -10,7 +10,7 @@ package struct ModificationPlanner {
     package init(_ table: CompiledTable, _ binder: TermBinder) throws(CQLError) {
         self.table = table
         self.binder = binder
-        try table.views.refuseWrite()
+        try table.views.rejectWrite()
         if table.isComputed {
             throw .invalid(message: "Modification is not supported by table \(table.keyspace).\(table.name)")
         }
@@ -108,8 +108,8 @@ package struct ModificationPlanner {
         var analyzer = WhereAnalyzer(table, purpose: .modification("UPDATE"))
         var restrictions = try analyzer.analyze(statement.whereClause, &binder)
         let condition = try self.condition(statement.condition)
-        let isStaticOnly: Bool = changes.allSatisfy { $0.column.kind == .static } && !condition.concernsRegulars
-        if isStaticOnly { try refuseClustering(restrictions, "UPDATE") }
+        let isStaticOnly: Bool = changes.allSatisfy { $0.column.kind == .static } && !condition.hasRegularColumns
+        if isStaticOnly { try rejectClustering(restrictions, "UPDATE") }
         if restrictions.clusteringRange != nil {
             throw .invalid(
                 message: "Slice restrictions are not supported on the clustering columns in UPDATE statements")
@@ -163,7 +163,7 @@ package struct ModificationPlanner {
         }
         switch column.type {
         case .counter:
-            return ColumnChange(column: column, action: .count(try count(value, column), isNegative: false))
+            return ColumnChange(column: column, action: .count(try counterDelta(value, column), isNegative: false))
         case .list where column.isMultiCell:
             return ColumnChange(column: column, action: .append(try bound(&binder, column.type)))
         case .set where column.isMultiCell:
@@ -179,7 +179,7 @@ package struct ModificationPlanner {
     }
 
     /// Binds a counter delta. A literal is bound as `counter`, and a marker as the `bigint` that clients send.
-    private mutating func count(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> Expression {
+    private mutating func counterDelta(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> Expression {
         if case .literal = value { return try binder.bind(value, to: .counter, named: column.name) }
         return try binder.bind(value, to: binder.namesUserFunction(value) ? .counter : .bigint, named: column.name)
     }
@@ -187,7 +187,7 @@ package struct ModificationPlanner {
     private mutating func subtraction(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> ColumnChange {
         switch column.type {
         case .counter:
-            return ColumnChange(column: column, action: .count(try count(value, column), isNegative: true))
+            return ColumnChange(column: column, action: .count(try counterDelta(value, column), isNegative: true))
         case .list where column.isMultiCell, .set where column.isMultiCell:
             return ColumnChange(
                 column: column, action: .remove(try binder.bind(value, to: column.type, named: column.name)))
@@ -287,8 +287,8 @@ package struct ModificationPlanner {
         let given: Int = restrictions.clustering.count + (restrictions.clusteringTuples?.columnCount ?? 0)
         let hasWholeKey: Bool = given == table.clustering.count && restrictions.clusteringRange == nil
         let hasOnlyStatics: Bool = !changes.isEmpty && changes.allSatisfy { $0.column.kind == .static }
-        let isStaticOnly: Bool = hasOnlyStatics && !condition.concernsRegulars
-        if isStaticOnly { try refuseClustering(restrictions, "DELETE") }
+        let isStaticOnly: Bool = hasOnlyStatics && !condition.hasRegularColumns
+        if isStaticOnly { try rejectClustering(restrictions, "DELETE") }
         if condition.isPresent, !hasWholeKey, !isStaticOnly, !table.definition.isStaticCompact {
             throw .invalid(
                 message: "DELETE statements must restrict all PRIMARY KEY columns with equality relations in order to "
@@ -403,8 +403,8 @@ package struct ModificationPlanner {
 
     /// Rejects range conditions on types that contain durations, which have no total order (one month versus 30 days).
     static func checkRange(_ type: CQLType, _ comparison: ComparisonOperator) throws(CQLError) {
-        try type.refuseCompositeRange()
-        guard type.holdsDurations else { return }
+        try type.rejectCompositeRange()
+        guard type.containsDurations else { return }
         let what: String =
             switch type {
             case .list, .set, .map, .vector: "collections containing durations"

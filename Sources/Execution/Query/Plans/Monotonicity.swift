@@ -79,7 +79,7 @@ extension CompiledSelector {
     }
 
     /// Whether equal values can have different scales, which their text or bytes would show.
-    private var hasDecimals: Bool { type.map { ComparableForm($0).hasDecimals } ?? false }
+    private var hasDecimals: Bool { type.map { ByteComparableEncoding($0).hasDecimals } ?? false }
 
     /// Returns false if equality is unknown, as for bind markers.
     private func isSame(as other: CompiledSelector) -> Bool {

@@ -163,7 +163,7 @@ extension Restrictions {
             }
         }
         for index in table.views.paddedPositions where index < choices.count {
-            let form: ComparableForm = table.partitionKey[index].form
+            let form: ByteComparableEncoding = table.partitionKey[index].form
             let padded: [[UInt8]] = choices[index].map { ViewKeyPadding.padded($0, form: form) }
             choices[index] = Restrictions.sortedUnique(padded, form)
         }
@@ -230,7 +230,7 @@ extension Restrictions {
         }
     }
 
-    static func sortedUnique(_ values: [[UInt8]], _ form: ComparableForm) -> [[UInt8]] {
+    static func sortedUnique(_ values: [[UInt8]], _ form: ByteComparableEncoding) -> [[UInt8]] {
         let sorted: [[UInt8]] = values.sorted {
             // Values that compare equal can have different bytes, such as 1.0 and 1.00.
             let order: Int = form.order($0.span.bytes, $1.span.bytes)

@@ -118,7 +118,7 @@ package final class SelectPlan: Sendable {
     /// The hot-path plan, if the statement reads rows of one partition by bound or constant values.
     package let fast: FastRead?
     /// Whether every live row is returned in read order, or is only counted, respectively.
-    let showsEveryRow: Bool
+    let returnsEveryRow: Bool
     let countsEveryRow: Bool
     /// The variant of this plan with column masks applied, or nil if it returns no masked column.
     let masked: SelectPlan?
@@ -202,9 +202,9 @@ package final class SelectPlan: Sendable {
         let takesEveryRow: Bool =
             restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
             && order.nearest == nil
-        self.showsEveryRow = takesEveryRow && aggregates.isEmpty
+        self.returnsEveryRow = takesEveryRow && aggregates.isEmpty
         self.countsEveryRow = takesEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
-        let isSimple: Bool = showsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
+        let isSimple: Bool = returnsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
         self.fast =
             isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty
                 && TableFeatures(of: table).isSubset(of: .hotReads)

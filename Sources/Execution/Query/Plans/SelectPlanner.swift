@@ -57,7 +57,7 @@ package struct SelectPlanner {
         if perPartitionLimit != nil, !compiler.aggregates.isEmpty, grouping.columnCount == 0 {
             throw .invalid(message: "PER PARTITION LIMIT is not allowed with aggregate queries.")
         }
-        if !indexes.isServedWhole, !isRanked { try checkFiltering(restrictions, statement) }
+        if !indexes.isFullyServed, !isRanked { try checkFiltering(restrictions, statement) }
         let limit: Expression? = try statement.limit.map { term throws(CQLError) in
             try binder.bind(term, to: .int, named: "[limit]")
         }
@@ -88,7 +88,7 @@ package struct SelectPlanner {
     ) throws(CQLError) {
         if table.indexes.isEmpty { return }
         if restrictions.filters.contains(where: { filter in
-            table.indexes.contains { $0.column === filter.column && $0.isOfVectors }
+            table.indexes.contains { $0.column === filter.column && $0.isVectorIndex }
         }) {
             throw .invalid(message: "Vector indexes only support ANN queries")
         }

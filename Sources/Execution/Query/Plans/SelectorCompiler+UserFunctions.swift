@@ -11,7 +11,7 @@ extension SelectorCompiler {
         let arguments: [FunctionArgument] = operands.map(\.argument)
         var others: [ScalarFunction] = name.name == "token" ? [.token(of: table)] : []
         var native: AggregateFunction?
-        if AggregateFunctions.isName(name), arguments.count == 1, let type = arguments[0].likelyType,
+        if AggregateFunctions.isName(name), arguments.count == 1, let type = arguments[0].inferredType,
             let found = try? AggregateFunctions.resolve(name, argument: type)
         {
             native = found
@@ -40,7 +40,7 @@ extension SelectorCompiler {
 
     /// Sorts the sets and maps in a value that may come from a user-defined function, which returns them in Java's order.
     func comparable(_ selector: CompiledSelector, _ type: CQLType) -> CompiledSelector {
-        guard !userCallNames.isEmpty, !type.parts.isEmpty, selector.userFunction != nil || selector.holdsAggregate
+        guard !userCallNames.isEmpty, !type.parts.isEmpty, selector.userFunction != nil || selector.containsAggregate
         else { return selector }
         return .call(ScalarFunction.sorting(type), [selector])
     }

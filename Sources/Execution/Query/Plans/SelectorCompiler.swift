@@ -94,14 +94,14 @@ package struct SelectorCompiler {
     private mutating func inferred(_ selector: Selector) throws(CQLError) -> CompiledItem {
         switch selector {
         case .list(let elements):
-            let (parts, type) = try alike(elements, of: selector)
+            let (parts, type) = try compileElements(elements, of: selector)
             return construction(selector, .list(type, isMultiCell: false), parts)
         case .set(let elements):
-            let (parts, type) = try alike(elements, of: selector)
+            let (parts, type) = try compileElements(elements, of: selector)
             return construction(selector, .set(type, isMultiCell: false), parts)
         case .map(let entries):
-            let (keys, key) = try alike(entries.map(\.key), of: selector)
-            let (values, value) = try alike(entries.map(\.value), of: selector)
+            let (keys, key) = try compileElements(entries.map(\.key), of: selector)
+            let (values, value) = try compileElements(entries.map(\.value), of: selector)
             return construction(
                 selector, .map(key, value, isMultiCell: false), zip(keys, values).flatMap { [$0, $1] })
         case .tuple(let elements):
@@ -119,7 +119,7 @@ package struct SelectorCompiler {
     }
 
     /// Compiles elements to a common type: that of the first typed element.
-    private mutating func alike(
+    private mutating func compileElements(
         _ elements: [Selector], of selector: Selector
     ) throws(CQLError) -> ([CompiledSelector], CQLType) {
         var compiled: [CompiledItem?] = []
@@ -278,7 +278,7 @@ package struct SelectorCompiler {
         }
         if isInsideAggregate { throw nestedAggregate }
         isInsideAggregate = true
-        let likely: CQLType? = arguments[0].asTerm.flatMap { FunctionArgument($0).likelyType }
+        let likely: CQLType? = arguments[0].asTerm.flatMap { FunctionArgument($0).inferredType }
         let argument = try compile(arguments[0], expected: likely)
         isInsideAggregate = false
         let function = try AggregateFunctions.resolve(name, argument: argument.type)

@@ -34,7 +34,7 @@ extension WhereAnalyzer {
             try addBound(position, comparison, bound, "(\(names.joined(separator: ", ")))")
         case .isIn(let values):
             guard clusteringTuples[position] == nil else {
-                throw WhereAnalyzer.twice(columns[0], .isIn(.expressions([])))
+                throw WhereAnalyzer.restrictedTwiceError(columns[0], .isIn(.expressions([])))
             }
             clusteringTuples[position] = try tuples(values, columns, &binder)
         default:

@@ -20,7 +20,7 @@ package struct WhereAnalyzer {
     var clusteringTuples: [Int: ClusteringTuples] = [:]
     private var clusteringFilters: [(position: Int, filter: Filter)] = []
     /// The first non-key column that a modification restricts, which is an error.
-    private var foreignColumn: String?
+    private var nonKeyColumn: String?
     var result = Restrictions()
 
     package init(_ table: CompiledTable, purpose: Purpose) {
@@ -29,7 +29,7 @@ package struct WhereAnalyzer {
     }
 
     /// Returns the error for a custom index expression, which no index class supports.
-    private func refusal(of expression: IndexExpression, isOnly: Bool) -> CQLError {
+    private func indexExpressionError(of expression: IndexExpression, isOnly: Bool) -> CQLError {
         guard isOnly else {
             return .invalid(message: "Multiple custom index expressions in a single query are not supported")
         }
@@ -48,12 +48,12 @@ package struct WhereAnalyzer {
         _ whereClause: WhereClause, _ binder: inout TermBinder
     ) throws(CQLError) -> Restrictions {
         if let expression = whereClause.indexExpressions.first {
-            throw refusal(of: expression, isOnly: whereClause.indexExpressions.count == 1)
+            throw indexExpressionError(of: expression, isOnly: whereClause.indexExpressions.count == 1)
         }
         for relation in whereClause.relations { try add(relation, &binder) }
         try assemblePartitionKey(&binder)
-        if let foreignColumn {
-            throw .invalid(message: "Non PRIMARY KEY columns found in where clause: \(foreignColumn)")
+        if let nonKeyColumn {
+            throw .invalid(message: "Non PRIMARY KEY columns found in where clause: \(nonKeyColumn)")
         }
         try assembleClustering()
         return result
@@ -91,7 +91,7 @@ package struct WhereAnalyzer {
         case .clustering: try addClusteringColumn(column, predicate, &binder)
         case .static, .regular:
             guard allowsFilters else {
-                if foreignColumn == nil { foreignColumn = column.name }
+                if nonKeyColumn == nil { nonKeyColumn = column.name }
                 return
             }
             result.filters.append(try filter(column, predicate, &binder))
@@ -110,7 +110,7 @@ package struct WhereAnalyzer {
             keyFilters.append(try filter(column, predicate, &binder))
             return
         }
-        if let known = keyRestrictions[column.name] { throw WhereAnalyzer.twice(column, known) }
+        if let known = keyRestrictions[column.name] { throw WhereAnalyzer.restrictedTwiceError(column, known) }
         keyRestrictions[column.name] = restriction
     }
 
@@ -142,7 +142,7 @@ package struct WhereAnalyzer {
     }
 
     mutating func addValue(_ restriction: KeyRestriction, _ column: CompiledColumn) throws(CQLError) {
-        if let known = clusteringValues[column.slot] { throw WhereAnalyzer.twice(column, known) }
+        if let known = clusteringValues[column.slot] { throw WhereAnalyzer.restrictedTwiceError(column, known) }
         guard lowerBounds[column.slot] == nil, upperBounds[column.slot] == nil else {
             throw .invalid(
                 message: "Column \"\(column.name)\" cannot be restricted by both an equality and an inequality relation"
@@ -154,9 +154,9 @@ package struct WhereAnalyzer {
     mutating func addBound(
         _ position: Int, _ comparison: ComparisonOperator, _ bound: RangeBound, _ name: String
     ) throws(CQLError) {
-        if let known = clusteringValues[position] { throw WhereAnalyzer.twice(table.clustering[position], known) }
+        if let known = clusteringValues[position] { throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], known) }
         for column in table.clustering.dropFirst(position).prefix(bound.values.count) {
-            try column.type.refuseCompositeRange()
+            try column.type.rejectCompositeRange()
         }
         switch comparison {
         case .greater, .greaterOrEqual:
@@ -206,7 +206,7 @@ package struct WhereAnalyzer {
         func bound(_ term: Term) throws(CQLError) -> Expression {
             try binder.bind(term, to: column.type, named: column.name)
         }
-        try checkWhole(column, predicate)
+        try checkSingleCell(column, predicate)
         switch predicate {
         case .compare(let comparison, let term):
             if comparison != .equal { try checkRange(column.type) }
@@ -250,7 +250,7 @@ package struct WhereAnalyzer {
     }
 
     /// Rejects a comparison of an entire multi-cell column.
-    private func checkWhole(_ column: CompiledColumn, _ predicate: Predicate) throws(CQLError) {
+    private func checkSingleCell(_ column: CompiledColumn, _ predicate: Predicate) throws(CQLError) {
         let word: String
         switch predicate {
         case .compare(let comparison, _): word = comparison.rawValue
@@ -269,14 +269,14 @@ package struct WhereAnalyzer {
 
     /// Rejects range restrictions on types that contain durations, which have no total order (1mo versus 30d).
     private func checkRange(_ type: CQLType) throws(CQLError) {
-        try type.refuseCompositeRange()
-        guard type.holdsDurations else { return }
+        try type.rejectCompositeRange()
+        guard type.containsDurations else { return }
         throw .invalid(message: "Slice restrictions are not supported on \(type.durationsText)")
     }
 
     private func element(
         _ column: CompiledColumn, _ term: Term, ofKeys: Bool, _ binder: inout TermBinder
-    ) throws(CQLError) -> (Expression, ComparableForm) {
+    ) throws(CQLError) -> (Expression, ByteComparableEncoding) {
         let word: String = ofKeys ? "CONTAINS KEY" : "CONTAINS"
         let type: CQLType
         switch column.type {
@@ -287,7 +287,7 @@ package struct WhereAnalyzer {
             throw .invalid(message: "Cannot use \(word) on non-\(ofKeys ? "map" : "collection") column \(column.name)")
         }
         let name: String = "\(ofKeys ? "key" : "value")(\(column.name))"
-        return (try binder.bind(term, to: type, named: name), ComparableForm(type))
+        return (try binder.bind(term, to: type, named: name), ByteComparableEncoding(type))
     }
 
     private mutating func addElement(
@@ -314,8 +314,8 @@ package struct WhereAnalyzer {
         let keyExpression = try binder.bind(key, to: keyType, named: "key(\(column.name))")
         let value = try binder.bind(term, to: valueType, named: "value(\(column.name))")
         let check = Filter.Check.entry(
-            key: keyExpression, comparison, value, keyForm: ComparableForm(keyType),
-            valueForm: ComparableForm(valueType))
+            key: keyExpression, comparison, value, keyForm: ByteComparableEncoding(keyType),
+            valueForm: ByteComparableEncoding(valueType))
         result.filters.append(Filter(column: column, check: check))
     }
 
@@ -412,7 +412,7 @@ package struct WhereAnalyzer {
             where clusteringValues[position] != nil || lowerBounds[position] != nil || upperBounds[position] != nil
                 || position > first && clusteringTuples[position] != nil
             {
-                throw WhereAnalyzer.twice(table.clustering[position], .isIn(.expressions([])))
+                throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], .isIn(.expressions([])))
             }
         }
     }
@@ -459,7 +459,7 @@ package struct WhereAnalyzer {
     }
 
     /// - Parameter known: the column's earlier restriction.
-    static func twice(_ column: CompiledColumn, _ known: KeyRestriction) -> CQLError {
+    static func restrictedTwiceError(_ column: CompiledColumn, _ known: KeyRestriction) -> CQLError {
         var word = "an Equal"
         if case .isIn = known { word = "a IN" }
         return .invalid(

@@ -2,7 +2,7 @@ package import Environment
 
 /// What statements need from the layer that serves a shard's clients. Confined to the shard's loop.
 package struct ClientServices {
-    let registry: any StatementRegistry
+    package let registry: any StatementRegistry
     /// Returns a client's current permissions.
     let renewLogin: (Login, SocketAddress) throws -> Login
 

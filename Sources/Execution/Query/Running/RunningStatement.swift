@@ -8,7 +8,7 @@ package protocol RunningStatement: AnyObject {
     var login: Login? { get }
     var client: SocketAddress? { get }
     /// The statement text, truncated and without passwords.
-    var shownText: String { get }
+    var displayText: String { get }
     var consistency: Consistency? { get }
     var arrivedNanoseconds: UInt64 { get }
     /// Set only while a read or backup job executes. Other requests cannot be canceled: they might still apply.

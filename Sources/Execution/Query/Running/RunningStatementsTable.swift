@@ -7,7 +7,7 @@ import Primitives
 ///
 /// Every role sees and cancels its own. Those of other roles need the SELECT and MODIFY permissions on the table.
 struct RunningStatementsTable: Sendable {
-    static let definition: TableDefinition = LiveViews.view(
+    static let definition: TableDefinition = NodeStateTables.view(
         "running_statements", "statements that this node is coordinating; DELETE cancels a read",
         partition: [("id", .uuid)],
         [
@@ -21,12 +21,12 @@ struct RunningStatementsTable: Sendable {
     let context: RequestContext
 
     /// Returns the statements that the caller may see, except the caller's own request.
-    func rows() async throws -> [LiveViews.Row] {
+    func rows() async throws -> [NodeStateTables.Row] {
         let seesAll: Bool = isGranted(.select)
-        var rows: [LiveViews.Row] = []
+        var rows: [NodeStateTables.Row] = []
         for shard in group.executors.indices {
             rows += try await group.run(on: shard) { executor in
-                executor.clientServices.value.registry.statements.compactMap { id, statement -> LiveViews.Row? in
+                executor.clientServices.value.registry.statements.compactMap { id, statement -> NodeStateTables.Row? in
                     if let own = context.cancellation, own === statement.cancellation { return nil }
                     return seesAll || isOwn(statement) ? row(id, statement) : nil
                 }
@@ -51,7 +51,7 @@ struct RunningStatementsTable: Sendable {
     }
 
     private func cancel(_ statement: any RunningStatement, _ id: UUID) throws(CQLError) {
-        if !isOwn(statement) { try context.login?.actor.require(.modify, on: RunningStatementsTable.resource) }
+        if !isOwn(statement) { try context.login?.principal.require(.modify, on: RunningStatementsTable.resource) }
         guard statement.cancellation != nil else {
             throw .invalid(
                 message: "Statement \(id) was not cancelled and may take effect: only a read that is executing can be "
@@ -64,24 +64,24 @@ struct RunningStatementsTable: Sendable {
 
     /// Ignores the SELECT permission that every role has on this table without a grant.
     private func isGranted(_ permission: PermissionSet) -> Bool {
-        guard let actor = context.login?.actor, !actor.isUnlimited else { return true }
+        guard let actor = context.login?.principal, !actor.isUnrestricted else { return true }
         return actor.rules.permissions(of: actor.roles, on: RunningStatementsTable.resource).contains(permission)
     }
 
     private func isOwn(_ statement: any RunningStatement) -> Bool {
-        guard let actor = context.login?.actor else { return true }
+        guard let actor = context.login?.principal else { return true }
         // A role that was dropped and recreated is a different role.
-        return (try? statement.login?.actor.renewed(under: actor.rules))?.role == actor.role
+        return (try? statement.login?.principal.renewed(under: actor.rules))?.role == actor.role
     }
 
-    private func row(_ id: UUID, _ statement: any RunningStatement) -> LiveViews.Row {
+    private func row(_ id: UUID, _ statement: any RunningStatement) -> NodeStateTables.Row {
         let elapsed: UInt64 = group.host.time.monotonicNanoseconds &- statement.arrivedNanoseconds
-        var row: LiveViews.Row = [
-            "id": .uuid(id), "statement": .text(statement.shownText),
+        var row: NodeStateTables.Row = [
+            "id": .uuid(id), "statement": .text(statement.displayText),
             "elapsed_ms": .bigint(Int(clamping: elapsed / 1_000_000)),
             "cancellable": .boolean(statement.cancellation != nil),
             "cancelled": .boolean(statement.cancellation?.isCancelled == true),
-            "username": .text(statement.login?.actor.role ?? "anonymous"),
+            "username": .text(statement.login?.principal.role ?? "anonymous"),
         ]
         row["consistency"] = statement.consistency.map { .text($0.name) }
         if let client = statement.client {

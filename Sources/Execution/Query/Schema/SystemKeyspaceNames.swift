@@ -11,7 +11,7 @@ package enum SystemKeyspaceNames {
     package static let views = "system_views"
 
     private static let local: Set<String> = SchemaNames.localKeyspaces
-    private static let replicated: Set<String> = ClusterMetadata.ownKeyspaces
+    private static let replicated: Set<String> = ClusterMetadata.builtInKeyspaces
 
     /// Returns whether the keyspace is node-local. No statement can change such a keyspace.
     package static func isLocal(_ keyspace: String) -> Bool { local.contains(keyspace.lowercased()) }

@@ -4,7 +4,7 @@ extension TableDefinition {
     package func hidesColumn(_ name: String) -> Bool { hiddenColumns.contains { $0.name == name } }
 
     /// A column's type as `DESCRIBE` and `system_schema` show it. `CREATE TABLE` does not accept the name `empty`.
-    package func shownName(of type: CQLType) -> String {
+    package func displayName(of type: CQLType) -> String {
         type == .emptyType && options.compactStorage != nil ? "empty" : type.cqlName
     }
 }

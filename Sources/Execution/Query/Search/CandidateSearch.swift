@@ -31,11 +31,11 @@ struct CandidateSearch: @unchecked Sendable {
             // The first part alone often shows that there are too many.
             let some: ArraySlice<Part> = left.prefix(left.startIndex == 0 ? 1 : ReadWindow.maximumCount)
             left = left.dropFirst(some.count)
-            let searches: [LoopWork<IndexAnswer, any Error>] = some.map { (part: Part) in
+            let searches: [LoopWork<IndexResponse, any Error>] = some.map { (part: Part) in
                 let search: IndexCommand = choice.command(
                     part.command.partitions, placeLimit: CandidateSearch.exactCount,
                     entryLimit: 4 * CandidateSearch.exactCount)
-                return reader.proxy.beginSearch(search, part.replicas, plan.table, read, context)
+                return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
             }
             for (part, search) in zip(some, searches) {
                 guard case .places(let places, isComplete: true, _) = try await search.value() else { return false }
@@ -45,34 +45,34 @@ struct CandidateSearch: @unchecked Sendable {
             }
         }
         context.trace?.add("Index \(choice.use.index.definition.name) matched \(count) rows: \(purpose)")
-        try await take(commands)
+        try await readCandidates(commands)
         return true
     }
 
-    func take(_ commands: [ReadCommand]) async throws {
+    func readCandidates(_ commands: [ReadCommand]) async throws {
         if !commands.isEmpty { try await reader.read(commands, endsInside: false, read, plan, context) }
     }
 
     /// Searches a command's range in one round, or part by part if a node does not respond. Stops at the first part
     /// that cannot be searched.
-    func answers(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
+    func responses(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexResponse] {
         var search: IndexCommand = wanted
         search.deadlineNanoseconds = read.deadline.nanoseconds
         try read.cancellation?.check()
         let parts: [Part] = try parts(of: [command])
         let plans: [ReplicaPlan] = parts.compactMap(\.replicas)
         if plans.count > 1,
-            let answer = await reader.coordination.reads.nearestPlaces(
-                PlaceRequest(table: plan.table.definition.id, command: search), plans, context.consistency,
-                timeoutMilliseconds: read.deadline.leftMilliseconds(reader.host.time) / 2, trace: context.trace)
+            let answer = await reader.coordination.reads.searchNearest(
+                IndexSearchRequest(table: plan.table.definition.id, command: search), plans, context.consistency,
+                timeoutMilliseconds: read.deadline.remainingMilliseconds(reader.host.time) / 2, trace: context.trace)
         {
             return [answer]
         }
-        var answers: [IndexAnswer] = []
+        var answers: [IndexResponse] = []
         for part in parts {
             var own: IndexCommand = search
             own.partitions = part.command.partitions
-            let answer: IndexAnswer = try await reader.proxy.places(own, part.replicas, plan.table, read, context)
+            let answer: IndexResponse = try await reader.proxy.searchIndex(own, part.replicas, plan.table, read, context)
             if answer == .tooMany || answer == .notReady { return [answer] }
             answers.append(answer)
         }

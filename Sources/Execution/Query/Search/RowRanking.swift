@@ -43,18 +43,18 @@ extension SelectRun {
         analysisStepCount &+= value.count >> 7
         let key: [UInt8] = [UInt8](position.key)
         let clustering: [UInt8] = position.hasRow && !plan.isDistinct ? [UInt8](position.clustering) : []
-        return measure + IndexPlace(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering).bytes
+        return measure + IndexedRowKey(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering).bytes
     }
 
     /// Returns how many buffered rows are within this distance of the query vector.
-    func keptRowCount(within distance: Float) -> Int {
+    func bufferedRowCount(within distance: Float) -> Int {
         let bound: [UInt8] = NearVector.order(distance)
         return sortBuffer.rows.count { !bound.lexicographicallyPrecedes($0.order.prefix(RowRanking.measureByteCount)) }
     }
 
     /// Returns how many buffered rows rank no lower than an index entry.
-    func keptRowCount(upTo entry: RankedPlace) -> Int {
-        let bound: [UInt8] = NearVector.order(-entry.score) + entry.place
+    func bufferedRowCount(upTo entry: RankedRowKey) -> Int {
+        let bound: [UInt8] = NearVector.order(-entry.score) + entry.rowKey
         return sortBuffer.rows.count { !ByteOrder.precedes(bound, $0.order) }
     }
 

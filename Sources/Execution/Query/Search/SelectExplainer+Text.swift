@@ -10,7 +10,7 @@ extension SelectExplainer {
     ) async throws {
         func quoted(_ term: [UInt8]) -> String { CQLType.text.cqlLiteral(of: term.span.bytes) }
         guard plan.best != nil || plan.restrictions.searchesText else { return }
-        let texts: StatementTexts = try StatementTexts(plan, read.run.bindings)
+        let texts: TextSearchState = try TextSearchState(plan, read.run.bindings)
         let sought: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
             ($0.index, $0.query.mode == .prefix ? [] : $0.query.terms)
         }

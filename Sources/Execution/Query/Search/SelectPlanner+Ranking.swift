@@ -28,7 +28,7 @@ extension SelectPlanner {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }
-        guard statement.allowsFiltering || indexes.isEmpty || indexes.isServedWhole else {
+        guard statement.allowsFiltering || indexes.isEmpty || indexes.isFullyServed else {
             let subject: String = kind == "ANN" ? "ANN ordering by vector" : "BM25 ordering without ALLOW FILTERING"
             throw .invalid(message: "\(subject) requires all restricted column(s) to be indexed")
         }
@@ -51,7 +51,7 @@ extension SelectPlanner {
         guard element == .float else {
             throw .invalid(message: "ANN ordering is only supported on float vector indexes")
         }
-        guard let index = table.indexes.first(where: { $0.column === column && $0.isOfVectors }) else {
+        guard let index = table.indexes.first(where: { $0.column === column && $0.isVectorIndex }) else {
             throw .invalid(message: "ANN ordering by vector requires the column to be indexed")
         }
         if ordering.isDescending { throw .invalid(message: "Descending ANN ordering is not supported") }

@@ -14,7 +14,7 @@ struct Snippet: Equatable {
     static let listType: CQLType = .list(
         .tuple([.text, .int, .list(.tuple([.int, .int]), isMultiCell: false)]), isMultiCell: false)
     /// Occurrences beyond this count are ignored.
-    private static let mostHitCount: Int = 100_000
+    private static let maximumHitCount: Int = 100_000
 
     let text: [UInt8]
     /// The start of the passage in the full text.
@@ -70,7 +70,7 @@ struct Snippet: Equatable {
             let sought: [[UInt8]] = query.mode == .prefix ? query.prefixes : query.terms
             for term in sought where numbers[term] == nil { numbers[term] = numbers.count }
             query.forEachOccurrence(in: text) { (bytes: Range<Int>, term: Int) in
-                guard hits.count < mostHitCount else { return }
+                guard hits.count < maximumHitCount else { return }
                 let range: Range<Int> = index(of: bytes.lowerBound)..<index(of: bytes.upperBound)
                 let hit: Hit = Hit(range: range, term: numbers[sought[term]] ?? 0)
                 if !range.isEmpty, seen.insert(hit).inserted { hits.append(hit) }

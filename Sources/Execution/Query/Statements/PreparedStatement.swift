@@ -137,9 +137,9 @@ public final class PreparedStatement: Sendable {
     }
 
     /// Returns whether the plan is still valid: the tables and functions that it uses are unchanged in the catalog.
-    package func holds(in catalog: Catalog) -> Bool {
+    package func isValid(in catalog: Catalog) -> Bool {
         if epoch == catalog.epoch { return true }
-        guard functions.holds(in: catalog.functions) else { return false }
+        guard functions.isValid(in: catalog.functions) else { return false }
         switch plan {
         case .select(let select): return catalog.table(select.table.keyspace, select.table.name) === select.table
         case .explain(let explained):

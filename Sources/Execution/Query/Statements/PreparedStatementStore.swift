@@ -20,7 +20,7 @@ struct PreparedStatementStore {
     }
 
     /// Deletes an evicted statement, so that it is not prepared again after a restart.
-    func forget(_ id: [UInt8]) async throws {
+    func remove(_ id: [UInt8]) async throws {
         let delete = try executor.parse("DELETE FROM system.prepared_statements WHERE prepared_id = ?", keyspace: nil)
         _ = try await executor.execute(delete, [.bytes(id)], RequestContext())
     }
@@ -59,7 +59,7 @@ struct PreparedStatementStore {
     /// Readers of the table must not learn passwords from it.
     private func mayBeStored(_ statement: PreparedStatement) -> Bool {
         if case .use = statement.plan { return false }
-        return !StatementSecrets.areIn(statement.text)
+        return !StatementSecrets.containsSecrets(statement.text)
     }
 }
 

@@ -41,13 +41,13 @@ extension ShardExecutor {
                     + "\(statements.byteLimit) bytes")
         }
         for shard in group.executors.indices where shard != index {
-            try await group.run(on: shard) { executor in _ = executor.keep(shared, ids) }
+            try await group.run(on: shard) { executor in _ = executor.cache(shared, ids) }
         }
-        let dropped: [PreparedStatement] = keep(shared, ids)
+        let dropped: [PreparedStatement] = cache(shared, ids)
         let stored = PreparedStatementStore(executor: self)
         do {
             try await stored.store(shared)
-            for old in dropped { try await stored.forget(old.id.bytes) }
+            for old in dropped { try await stored.remove(old.id.bytes) }
         } catch {
             // Storage reports the failure. The statement stays cached until a restart, when clients prepare it again.
         }
@@ -55,9 +55,9 @@ extension ShardExecutor {
     }
 
     /// Caches a statement if it is still valid, and returns the statements that it evicted.
-    func keep(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
-        guard statement.holds(in: catalog) else { return [] }
-        return statements.keep(statement, ids)
+    func cache(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
+        guard statement.isValid(in: catalog) else { return [] }
+        return statements.insert(statement, ids)
     }
 
     /// Loads the stored prepared statements into every shard.
@@ -65,7 +65,7 @@ extension ShardExecutor {
         try await PreparedStatementStore(executor: self).restore { statement in
             let ids: [StatementID] = [statement.id]
             for shard in group.executors.indices {
-                try await group.run(on: shard) { executor in _ = executor.keep(statement, ids) }
+                try await group.run(on: shard) { executor in _ = executor.cache(statement, ids) }
             }
         }
     }

@@ -25,7 +25,7 @@ package struct StatementCache {
     package let byteLimit: Int
     /// The estimated memory size of the statements.
     package private(set) var byteCount = 0
-    private var places: [StatementID: Int32] = [:]
+    private var entryIndexes: [StatementID: Int32] = [:]
     private var entries: [Entry] = []
     private var free: [Int32] = []
     private var newest: Int32 = none
@@ -33,7 +33,7 @@ package struct StatementCache {
     /// Recent lookups, indexed by the low bits of the ID. Most requests use a few statements, and hashing an ID costs
     /// more than the rest of the lookup.
     private var memoIDs = InlineArray<8, StatementID>(repeating: .zero)
-    private var memoPlaces = InlineArray<8, Int32>(repeating: StatementCache.none)
+    private var memoIndexes = InlineArray<8, Int32>(repeating: StatementCache.none)
 
     package init(byteLimit: Int, countLimit: Int = StatementCache.countLimit) {
         self.byteLimit = byteLimit
@@ -57,12 +57,12 @@ package struct StatementCache {
     @inline(__always)
     private mutating func use(_ id: StatementID) -> Int? {
         let slot = Int(truncatingIfNeeded: id.low & 7)
-        var place: Int32 = memoPlaces[slot]
+        var place: Int32 = memoIndexes[slot]
         if place == StatementCache.none || memoIDs[slot] != id {
-            guard let known = places[id] else { return nil }
+            guard let known = entryIndexes[id] else { return nil }
             place = known
             memoIDs[slot] = id
-            memoPlaces[slot] = known
+            memoIndexes[slot] = known
         }
         if place != newest {
             unlink(place)
@@ -74,7 +74,7 @@ package struct StatementCache {
     /// Inserts a statement as the most recently used, and returns the evicted statements, oldest first.
     ///
     /// It replaces any statement with one of the same IDs. A statement larger than the entire cache is not inserted.
-    package mutating func keep(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
+    package mutating func insert(_ statement: PreparedStatement, _ ids: [StatementID]) -> [PreparedStatement] {
         for id in ids { remove(id) }
         let size: Int = StatementCache.byteCount(of: statement)
         guard size <= byteLimit, countLimit > 0 else { return [] }
@@ -95,7 +95,7 @@ package struct StatementCache {
             entries.append(entry)
         }
         byteCount += size
-        for id in ids { places[id] = place }
+        for id in ids { entryIndexes[id] = place }
         linkAsNewest(place)
         return dropped
     }
@@ -117,13 +117,13 @@ package struct StatementCache {
     }
 
     private mutating func remove(_ id: StatementID) {
-        if let place = places[id] { remove(at: place) }
+        if let place = entryIndexes[id] { remove(at: place) }
     }
 
     private mutating func remove(at place: Int32) {
         unlink(place)
-        for slot in memoPlaces.indices where memoPlaces[slot] == place { memoPlaces[slot] = StatementCache.none }
-        for id in entries[Int(place)].ids { places[id] = nil }
+        for slot in memoIndexes.indices where memoIndexes[slot] == place { memoIndexes[slot] = StatementCache.none }
+        for id in entries[Int(place)].ids { entryIndexes[id] = nil }
         byteCount -= entries[Int(place)].byteCount
         entries[Int(place)].statement = nil
         entries[Int(place)].ids = []

@@ -82,7 +82,7 @@ package struct StatementPreparer {
         case .truncate(let name, _):
             let table = try self.table(name)
             if table.isComputed { throw .invalid(message: "Cannot truncate virtual tables") }
-            try table.views.refuseTruncation()
+            try table.views.rejectTruncation()
             return .truncate(table)
         case .backup(let backup): return .backup(try BackupPlan(backup, keyspace: keyspace))
         case .createView where markers.count > 0: throw ViewFilter.bindMarkerRefusal
@@ -99,7 +99,7 @@ package struct StatementPreparer {
             .listPermissions:
             return .access(statement)
         default:
-            if let refusal = UnavailableStatements.refusal(of: statement, keyspace) {
+            if let refusal = UnsupportedStatements.error(of: statement, keyspace) {
                 return .unavailable(statement, refusal)
             }
             return .nothing
@@ -183,7 +183,7 @@ package struct StatementPreparer {
         for inner in statement.statements {
             var own: MarkerSpecifications = markers.member
             plans.append(try modification(inner, &own))
-            markers.absorb(own)
+            markers.merge(own)
         }
         guard let first = plans.first else {
             return BatchPlan(kind: statement.kind, plans: [], timestamp: nil, timeToLive: nil)

@@ -63,7 +63,7 @@ extension ShardExecutor {
 
 extension BatchStatement.Kind {
     /// The kind's index in `RequestStatistics`.
-    var statisticsPlace: Int {
+    var statisticsIndex: Int {
         switch self {
         case .logged: 0
         case .unlogged: 1

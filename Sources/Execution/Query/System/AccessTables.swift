@@ -46,7 +46,7 @@ enum AccessTables {
                 granted.map { role, permissions in
                     [
                         "role": NativeValue.text(role),
-                        "resource": NativeValue.text(resource.shownPath(in: context.schema)),
+                        "resource": NativeValue.text(resource.displayPath(in: context.schema)),
                         "permissions": NativeValue.set(permissions.permissions.map(\.rawValue)),
                     ]
                 }
@@ -56,7 +56,7 @@ enum AccessTables {
             context.access.grants.flatMap { resource, granted in
                 granted.keys.map {
                     [
-                        "resource": NativeValue.text(resource.shownPath(in: context.schema)),
+                        "resource": NativeValue.text(resource.displayPath(in: context.schema)),
                         "role": NativeValue.text($0),
                     ]
                 }

@@ -8,7 +8,7 @@ import Storage
 /// may contain more than was requested, because the read still filters the rows.
 enum SchemaScope {
     static func of(_ commands: [ReadCommand], in schema: Schema, table: CompiledTable) -> Schema {
-        guard table.keyspace == SystemKeyspaceNames.schema || SystemKeyspaceTables.holdsEstimates(table.definition)
+        guard table.keyspace == SystemKeyspaceNames.schema || SystemKeyspaceTables.isEstimatesTable(table.definition)
         else { return schema }
         var slices: [String: [ClusteringSlice]] = [:]
         for command in commands {
@@ -23,7 +23,7 @@ enum SchemaScope {
             if namesTables {
                 // Change logs have no rows here, but determine the `cdc` column of their tables.
                 keyspace.tables = keyspace.tables.filter { name, each in
-                    each.isChangeLog || wanted.contains { mayHold($0, name) }
+                    each.isChangeLog || wanted.contains { mayContain($0, name) }
                 }
             }
             scope.keyspaces[name] = keyspace
@@ -32,12 +32,12 @@ enum SchemaScope {
     }
 
     /// Whether rows whose clustering key starts with a table's name may be in a slice.
-    private static func mayHold(_ slice: ClusteringSlice, _ name: String) -> Bool {
+    private static func mayContain(_ slice: ClusteringSlice, _ name: String) -> Bool {
         if slice == .everything { return true }
         var writer = ByteWriter()
         do throws(InvalidValue) {
             try ComparableEncoder.append(
-                Array(name.utf8).span.bytes, form: ComparableForm(.text), descending: false, to: &writer)
+                Array(name.utf8).span.bytes, form: ByteComparableEncoding(.text), descending: false, to: &writer)
         } catch { return true }
         let prefix: [UInt8] = writer.array()
         return prefix.lexicographicallyPrecedes(slice.end)

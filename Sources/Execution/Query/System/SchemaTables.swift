@@ -40,7 +40,7 @@ enum SchemaTables {
         [
             "keyspace_name": NativeValue.text(keyspace.name),
             "durable_writes": NativeValue.boolean(keyspace.durableWrites),
-            "replication": NativeValue.map(SystemTables.shownReplication(of: keyspace)),
+            "replication": NativeValue.map(SystemTables.reportedReplication(of: keyspace)),
         ]
     }
 
@@ -131,7 +131,7 @@ enum SchemaTables {
                 "clustering_order": NativeValue.text(order),
                 "kind": NativeValue.text(column.kind.rawValue),
                 "position": NativeValue.int(isKey ? Int32(clamping: column.position) : -1),
-                "type": NativeValue.text(table.shownName(of: column.type)),
+                "type": NativeValue.text(table.displayName(of: column.type)),
             ]
         }
     }
@@ -181,7 +181,7 @@ enum SchemaTables {
                 "column_name": NativeValue.text(column.name),
                 "dropped_time": NativeValue.bigint(min(column.droppedAt / 1000, latestReadableMilliseconds)),
                 "kind": NativeValue.text(column.kind.rawValue),
-                "type": NativeValue.text(table.shownName(of: column.type)),
+                "type": NativeValue.text(table.displayName(of: column.type)),
             ]
         }
     }

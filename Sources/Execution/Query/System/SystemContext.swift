@@ -13,7 +13,7 @@ package struct SystemContext: Sendable {
     package var clients: [ClientDescription]
     package var sizeEstimates: [SizeEstimate]
     /// The rows of the live view that is being read.
-    package var live: [LiveViews.Row] = []
+    package var live: [NodeStateTables.Row] = []
     /// The roles and permissions.
     package var access = AccessRules()
 

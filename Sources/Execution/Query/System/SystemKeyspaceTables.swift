@@ -53,7 +53,7 @@ enum SystemKeyspaceTables {
     ).build()
 
     /// Returns whether a table's rows come from `SystemContext.sizeEstimates`.
-    static func holdsEstimates(_ table: TableDefinition) -> Bool {
+    static func isEstimatesTable(_ table: TableDefinition) -> Bool {
         table.id == sizeEstimates.id || table.id == tableEstimates.id
     }
 

@@ -19,7 +19,7 @@ package enum SystemTables {
         traces.replication = ["class": "org.apache.cassandra.locator.SimpleStrategy", "replication_factor": "2"]
         var views = keyspace(
             SystemKeyspaceNames.views,
-            [SchemaKeyspaceTables.settings, SchemaKeyspaceTables.clients] + LiveViews.definitions)
+            [SchemaKeyspaceTables.settings, SchemaKeyspaceTables.clients] + NodeStateTables.definitions)
         views.isVirtual = true
         var virtualSchema = keyspace(
             SystemKeyspaceNames.virtualSchema,
@@ -39,7 +39,7 @@ package enum SystemTables {
     }()
 
     /// The initial schema of a new cluster. Its data is streamed and repaired like user data.
-    package static let founding: Schema = {
+    package static let initialSchema: Schema = {
         var schema = Schema()
         schema.keyspaces[distributed.name] = distributed
         schema.version = SchemaCodec.contentVersion(of: schema)
@@ -59,13 +59,13 @@ package enum SystemTables {
 
     /// The computed tables, in no particular order.
     package static let computed: [any ComputedTable] =
-        NodeTables.all + SchemaTables.all + VirtualTables.all + LiveViews.all + AccessTables.all
+        NodeTables.all + SchemaTables.all + VirtualTables.all + NodeStateTables.all + AccessTables.all
 
     /// The table of each node's Paxos state for lightweight transactions.
     package static let paxos: TableDefinition = SystemKeyspaceTables.paxos
 
     /// Returns whether a table is private to this node, so that its data never reaches another node.
-    package static func isOwn(_ table: UUID) -> Bool {
+    package static func isNodeLocal(_ table: UUID) -> Bool {
         table != paxos.id
             && keyspaces.contains { $0.isLocal && $0.tables.values.contains { $0.id == table } }
     }
@@ -108,7 +108,7 @@ package enum SystemTables {
     }
 
     /// The replication that clients see. `system_auth` is computed on every node, but tools expect Cassandra's default.
-    package static func shownReplication(of keyspace: KeyspaceDefinition) -> [String: String] {
+    package static func reportedReplication(of keyspace: KeyspaceDefinition) -> [String: String] {
         guard keyspace.name == SystemKeyspaceNames.auth else { return keyspace.replication }
         return ["class": "org.apache.cassandra.locator.SimpleStrategy", "replication_factor": "1"]
     }

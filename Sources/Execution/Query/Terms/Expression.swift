@@ -27,7 +27,7 @@ package struct Bindings: Sendable {
     /// The document of an INSERT JSON by column name, once it is parsed.
     var document: [String: JSONValue]?
     /// Set for a SELECT that ranks by text, or calls `bm25` or `snippets`.
-    var texts: StatementTexts?
+    var texts: TextSearchState?
 
     package init(values: [TermValue], nowMicroseconds: Int64, timeUUIDs: TimeUUIDSource?) {
         self.values = values

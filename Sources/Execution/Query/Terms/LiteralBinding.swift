@@ -62,7 +62,7 @@ extension LiteralBinding {
 
     private static func appendBlob(_ digits: UnsafeRawBufferPointer, to writer: inout ByteWriter) -> Bool {
         guard digits.count.isMultiple(of: 2) else { return false }
-        var room: ReservedRoom = writer.room(for: digits.count / 2)
+        var room: ReservedBytes = writer.room(for: digits.count / 2)
         for index in 0..<(digits.count / 2) {
             // Letters have bit 6 set, and their value is their low four bits plus nine.
             let pair = UInt16(littleEndian: digits.loadUnaligned(fromByteOffset: index &* 2, as: UInt16.self))
@@ -74,7 +74,7 @@ extension LiteralBinding {
     }
 
     private static func appendUnquoted(_ text: UnsafeRawBufferPointer, to writer: inout ByteWriter) {
-        var room: ReservedRoom = writer.room(for: text.count)
+        var room: ReservedBytes = writer.room(for: text.count)
         var index = 0
         while index < text.count {
             room.put(text[index])

@@ -29,7 +29,7 @@ package struct MarkerSpecifications: Sendable {
         return own
     }
 
-    mutating func absorb(_ member: MarkerSpecifications) {
+    mutating func merge(_ member: MarkerSpecifications) {
         found.merge(member.found) { _, later in later }
         partitionKeyMarkers = member.partitionKeyMarkers
     }

@@ -269,7 +269,7 @@ package struct TermBinder {
     private mutating func bindCast(
         _ inner: Term, _ target: NativeTypeName, to type: CQLType, named name: String
     ) throws(CQLError) -> Expression {
-        guard let source = try argument(inner).likelyType else {
+        guard let source = try argument(inner).inferredType else {
             throw .invalid(message: "Ambiguous call to function CAST: the type of its argument is not known")
         }
         let function = try Casts.function(from: source, to: CQLType(target), shown: inner.cqlText)

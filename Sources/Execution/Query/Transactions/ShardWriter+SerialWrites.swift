@@ -13,7 +13,7 @@ extension ShardWriter {
     {
         let levels: DecisionLevels = try decisionLevels(context)
         if works.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
-            for work in works { try work.table.checkTakesTimestamps() }
+            for work in works { try work.table.checkAcceptsTimestamps() }
         }
         var warnings: [String] = []
         if let kind, works.count > 1 {
@@ -30,7 +30,7 @@ extension ShardWriter {
             }
         } catch {
             let batch: WriteType = kind == .logged ? .batch : .unloggedBatch
-            throw ShardWriter.asPlainFailure(coordination.view.told(error), works.count == 1 ? .simple : batch)
+            throw ShardWriter.asPlainFailure(coordination.view.translated(error), works.count == 1 ? .simple : batch)
         }
         return QueryResult(.void, warnings: warnings)
     }
@@ -79,7 +79,7 @@ extension ShardWriter {
 }
 
 extension CompiledTable {
-    func checkTakesTimestamps() throws(CQLError) {
+    func checkAcceptsTimestamps() throws(CQLError) {
         if transactionalMode == .off { return }
         throw .invalid(
             message: "USING TIMESTAMP is not allowed in a statement or batch that writes to \(keyspace).\(name), whose "

@@ -19,7 +19,7 @@ final class TransactionBudget: Sendable {
     init(_ time: any TimeSource) { self.time = time }
 
     /// Returns the deadline for an evaluation starting now. It blocks a shard, so USING TIMEOUT does not extend it.
-    func beginTurn() -> Deadline { Deadline(.seconds(2), time) }
+    func evaluationDeadline() -> Deadline { Deadline(.seconds(2), time) }
 
     /// Returns a read whose pages count against the budget.
     func read(_ firstPage: PageRequest, isEnough: @escaping @Sendable ([MergedPage]) throws -> Bool) -> PartitionRead {

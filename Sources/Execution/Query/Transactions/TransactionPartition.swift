@@ -14,7 +14,7 @@ struct TransactionPartition {
         let execution: ModificationExecution
         let storedValues: [TransactionValues.StoredValue]
 
-        func listPlaceCount() throws -> Int {
+        func listPathCount() throws -> Int {
             let plan: ModificationPlan = execution.plan
             let perRow: Int = plan.regularChanges.count { $0.column.type.kind == .list }
             return plan.staticChanges.count + (perRow == 0 ? 0 : perRow * (try execution.clusteringKeys().count))
@@ -85,10 +85,10 @@ struct TransactionPartition {
             whole.steps[index] = try bound(step, to: bindings, current)
             // Ten list paths fit in a microsecond. The last must not pass the timestamp, which the next write exceeds.
             let listPlaces: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
-            timestamp += Int64(try step.listPlaceCount() / 10)
+            timestamp += Int64(try step.listPathCount() / 10)
             var own: PartitionWork = PartitionWork(table: table, key: key, steps: [whole.steps[index]])
                 .written(at: timestamp, tie: 0, entropy, isDecided: true)
-            own.steps[0].listPlaces = listPlaces
+            own.steps[0].listPathSource = listPlaces
             timestamp += TransactionPartition.microsecondsPerStep
             let mutation: [UInt8] = try own.evaluated(after: current)
             if mutation.isEmpty { continue }

@@ -47,7 +47,7 @@ package struct TransactionPlan: Sendable {
                 )
                 // Unlike in a lightweight transaction, any comparison with null is false.
                 guard let first = values.0, let second = values.1 else { return false }
-                return Filter.holds(comparison, ComparableForm(type).order(first.span.bytes, second.span.bytes))
+                return Filter.holds(comparison, ByteComparableEncoding(type).order(first.span.bytes, second.span.bytes))
             }
         }
 

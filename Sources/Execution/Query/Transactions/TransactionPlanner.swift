@@ -28,7 +28,7 @@ struct TransactionPlanner {
             try TransactionPlanner.checkOneRow(select, variable.name)
             try values.declare(variable.name, select)
         }
-        let (answer, metadata): (TransactionPlan.Answer, ResultMetadata) = try answer(statement.answer, &markers)
+        let (answer, metadata): (TransactionPlan.Answer, ResultMetadata) = try answer(statement.resultClause, &markers)
         markers.transaction = values
         var writes: [[TransactionPlan.Write]] = []
         for branch in statement.branches {
@@ -67,7 +67,7 @@ struct TransactionPlanner {
         try TransactionPlanner.check(try preparer.table(statement.table))
         var own: MarkerSpecifications = markers.member
         let plan: SelectPlan = try preparer.select(statement, &own)
-        markers.absorb(own)
+        markers.merge(own)
         guard plan.restrictions.namesPartitions else {
             throw .invalid(message: "A SELECT in a transaction must restrict the whole partition key with = or IN")
         }
@@ -90,7 +90,7 @@ struct TransactionPlanner {
         }
     }
 
-    private func answer(_ answer: TransactionStatement.Answer, _ markers: inout MarkerSpecifications)
+    private func answer(_ answer: TransactionStatement.ResultClause, _ markers: inout MarkerSpecifications)
         throws(CQLError) -> (TransactionPlan.Answer, ResultMetadata)
     {
         switch answer {
@@ -120,7 +120,7 @@ struct TransactionPlanner {
         guard Statement(statement).timeouts.isEmpty else { throw TransactionPlanner.misplacedTimeout }
         var own: MarkerSpecifications = markers.member
         let plan: ModificationPlan = try preparer.modification(statement, &own)
-        markers.absorb(own)
+        markers.merge(own)
         try TransactionPlanner.check(plan.table)
         if plan.condition.isPresent {
             throw .invalid(message: "Writes in a transaction cannot have their own conditions; use IF … THEN … END IF")

@@ -37,7 +37,7 @@ final class TransactionRun: @unchecked Sendable {
     private var partitions: [TransactionPartition] = []
     /// The number of rows and ranges that all statements select, and the size of their keys.
     private var slices: (count: Int, byteCount: Int) = (0, 0)
-    private var indexes: [PartitionWork.Place: Int] = [:]
+    private var indexes: [PartitionWork.PartitionID: Int] = [:]
 
     static let partitionLimit: Int = 64
     /// Limited because each participating partition stores all keys.
@@ -50,8 +50,8 @@ final class TransactionRun: @unchecked Sendable {
         on executor: ShardExecutor
     ) throws {
         try TransactionRun.checkAvailability(on: executor)
-        try executor.refuseWriteIfStale(context)
-        let own: RequestContext = context.ofTransaction
+        try executor.rejectWriteIfStale(context)
+        let own: RequestContext = context.forTransaction
         guard own.serialConsistency.isSerial else {
             throw CQLError.invalid(message: "The serial consistency of a transaction must be SERIAL or LOCAL_SERIAL")
         }
@@ -62,9 +62,9 @@ final class TransactionRun: @unchecked Sendable {
             serial: own.serialConsistency, commit: plan.isReadOnly ? .any : own.consistency,
             schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout)
         bindings = executor.bindings(values + Array(repeating: .null, count: plan.slotCount - values.count), own)
-        outcome = try TransactionOutcome(plan, text, values, bindings, role: context.login?.actor.role)
+        outcome = try TransactionOutcome(plan, text, values, bindings, role: context.login?.principal.role)
         try checkMasks()
-        let deadline: Deadline = budget.beginTurn()
+        let deadline: Deadline = budget.evaluationDeadline()
         for select in plan.selects {
             try add(select)
             try budget.check(deadline)
@@ -81,7 +81,7 @@ final class TransactionRun: @unchecked Sendable {
         guard executor.coordination.view.messages.formats >= .transactions else {
             throw .invalid(
                 message:
-                    "Transactions need format version \(Formats.transactions), to which the cluster switches after "
+                    "Transactions need format version \(FormatVersion.transactions), to which the cluster switches after "
                     + "all nodes are upgraded; see nodetool upgrade")
         }
     }
@@ -92,9 +92,9 @@ final class TransactionRun: @unchecked Sendable {
             ($0.table, [$0.maskedColumn].compactMap(\.self))
         }
         uses += plan.writes.map { ($0.plan.table, $0.storedValues.map(\.column).filter { $0.mask != nil }) }
-        for (table, columns) in uses where !columns.isEmpty && context.maskRights(on: table) != .clear {
+        for (table, columns) in uses where !columns.isEmpty && context.maskAccess(on: table) != .clear {
             throw .unauthorized(
-                message: "User \(context.login?.actor.role ?? "anonymous") has no UNMASK permission on table "
+                message: "User \(context.login?.principal.role ?? "anonymous") has no UNMASK permission on table "
                     + "\(table.keyspace).\(table.name), cannot use the masked column \(columns[0].name) in a condition "
                     + "or write")
         }
@@ -148,7 +148,7 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func partition(_ table: CompiledTable, _ key: [UInt8]) throws(CQLError) -> Int {
-        let place: PartitionWork.Place = PartitionWork.Place(table: ObjectIdentifier(table), key: key)
+        let place: PartitionWork.PartitionID = PartitionWork.PartitionID(table: ObjectIdentifier(table), key: key)
         if let index = indexes[place] { return index }
         try TransactionRun.check(
             partitionCount: partitions.count + 1, keyByteCount: partitions.reduce(key.count) { $0 + $1.key.count })
@@ -180,8 +180,8 @@ final class TransactionRun: @unchecked Sendable {
             try await runBetweenTruncations()
         }
         if let result { return result }
-        if plan.isReadOnly { throw told(.writeTimedOut(.compareAndSet, levels.serial, received: 0, required: 1)) }
-        throw told(.outcomeUnknown(levels.serial, received: 0, required: 1))
+        if plan.isReadOnly { throw clientError(.writeTimedOut(.compareAndSet, levels.serial, received: 0, required: 1)) }
+        throw clientError(.outcomeUnknown(levels.serial, received: 0, required: 1))
     }
 
     private func runBetweenTruncations() async throws -> QueryResult {
@@ -215,7 +215,7 @@ final class TransactionRun: @unchecked Sendable {
             }
             return QueryResult(last.rows.map(QueryResult.Kind.rows) ?? .void, warnings: last.warnings)
         } catch let failure as CoordinationFailure {
-            throw told(failure)
+            throw clientError(failure)
         } catch ReplicaError.unknownTable {
             throw CQLError.invalid(message: "A table of the transaction has been dropped")
         }
@@ -223,7 +223,7 @@ final class TransactionRun: @unchecked Sendable {
 
     private func firstOutcome(in snapshots: [PartitionSnapshot]) -> [UInt8]? {
         #if PLANTS
-        if Plant.isOn(.applyRetryTwice) { return nil }
+        if InjectedBug.isEnabled(.applyRetryTwice) { return nil }
         #endif
         return snapshots.last?.outcome
     }
@@ -271,7 +271,7 @@ final class TransactionRun: @unchecked Sendable {
     private func results(_ found: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]) throws
         -> [QueryRows]
     {
-        let deadline: Deadline = budget.beginTurn()
+        let deadline: Deadline = budget.evaluationDeadline()
         var byteCount: Int = 0
         return try selects.map { (select: TransactionSelect, sources: [Source]) in
             let pages: [[MergedPage]] = try sources.map { (source: Source) -> [MergedPage] in
@@ -313,7 +313,7 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     /// Uses the error codes of a lightweight transaction. Before protocol v5, only the message separates two cases.
-    private func told(_ failure: CoordinationFailure) -> CQLError {
+    private func clientError(_ failure: CoordinationFailure) -> CQLError {
         let error: CQLError = executor.coordination.view.cqlError(failure)
         func message(_ type: WriteType) -> String {
             if type == .simple {
@@ -352,15 +352,15 @@ extension TransactionRequest {
 
 extension RequestContext {
     /// As in a lightweight transaction, the consistency level applies to the commit. A serial level commits at ANY.
-    fileprivate var ofTransaction: RequestContext {
+    fileprivate var forTransaction: RequestContext {
         var own: RequestContext = self
         if consistency.isSerial { (own.serialConsistency, own.consistency) = (consistency, .any) }
         return own
     }
 
     /// The context in which a transaction's reads execute.
-    var ofTransactionReads: RequestContext {
-        var own: RequestContext = ofTransaction
+    var forTransactionReads: RequestContext {
+        var own: RequestContext = forTransaction
         (own.consistency, own.pageSize, own.pagingState) = (own.serialConsistency, -1, nil)
         return own
     }

@@ -20,7 +20,7 @@ struct TransactionSelect: Sendable {
         _ executor: ShardExecutor
     ) throws {
         self.budget = budget
-        (self.plan, self.bindings, self.context) = (try context.visible(plan), bindings, context.ofTransactionReads)
+        (self.plan, self.bindings, self.context) = (try context.visible(plan), bindings, context.forTransactionReads)
         (tombstones, host) = (TombstoneLimit(plan.table, context, executor.node), executor.host)
     }
 
@@ -47,7 +47,7 @@ struct TransactionSelect: Sendable {
         return budget.read(page) { (pages: [MergedPage]) in
             guard mayEndEarly, pages.last?.covered != nil else { return false }
             let run: SelectRun = try makeRead().run
-            try drive(run, over: pages, until: budget.beginTurn())
+            try drive(run, over: pages, until: budget.evaluationDeadline())
             return run.isDone || run.needsNoMoreOfPartition
         }
     }
@@ -72,7 +72,7 @@ struct TransactionSelect: Sendable {
             repeat {
                 try budget.check(deadline)
                 try TransactionBudget.check(byteCount: run.rows.count)
-            } while try run.drive(cursor, endsInside: endsInside) == .pausing
+            } while try run.drive(cursor, endsInside: endsInside) == .yielding
         }
     }
 

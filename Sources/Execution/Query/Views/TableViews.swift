@@ -34,11 +34,11 @@ package struct TableViews: Equatable, Sendable {
         return all
     }
 
-    func refuseWrite() throws(CQLError) {
+    func rejectWrite() throws(CQLError) {
         if isView { throw .invalid(message: "Cannot directly modify a materialized view") }
     }
 
-    func refuseTruncation() throws(CQLError) {
+    func rejectTruncation() throws(CQLError) {
         guard isView else { return }
         throw .invalid(message: "Cannot TRUNCATE materialized view directly; must truncate base table instead")
     }

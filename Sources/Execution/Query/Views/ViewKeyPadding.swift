@@ -9,13 +9,13 @@ enum ViewKeyPadding {
     /// The affected columns of the view's partition key. Values with decimals are kept as they were written.
     static func positions(in view: TableDefinition, of base: TableDefinition) -> [Int] {
         view.partitionKey.filter { column in
-            (column.type.holds(.tuple) || column.type.holds(.userDefined)) && !column.type.holds(.decimal)
+            (column.type.containsKind(.tuple) || column.type.containsKind(.userDefined)) && !column.type.containsKind(.decimal)
                 && base.clustering.contains { $0.name == column.name }
         }.map(\.position)
     }
 
     /// The value as a clustering key returns it. An invalid value is unchanged, and matches no partition.
-    static func padded(_ value: [UInt8], form: ComparableForm) -> [UInt8] {
+    static func padded(_ value: [UInt8], form: ByteComparableEncoding) -> [UInt8] {
         do {
             var writer: ByteWriter = ByteWriter()
             try ComparableEncoder.append(value.span.bytes, form: form, descending: false, to: &writer)

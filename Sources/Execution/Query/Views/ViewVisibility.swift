@@ -9,7 +9,7 @@ enum ViewVisibility: Sendable {
     case keyCell
 
     /// - Parameter isLive: whether the marker or a selected column is live.
-    func shows(_ row: RawSpan, isLive: Bool, now: Int64) throws(DecodingError) -> Bool {
+    func isVisible(_ row: RawSpan, isLive: Bool, now: Int64) throws(DecodingError) -> Bool {
         if self == .anyCell, isLive { return true }
         var reader: RowReader = try RowReader(row)
         while let cell = try reader.next(), cell.column == HiddenColumn.viewLiveness {

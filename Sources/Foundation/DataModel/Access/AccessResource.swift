@@ -95,7 +95,7 @@ extension AccessResource {
 
     /// Parses a `path`. Returns nil if it is malformed.
     package init?(path: Substring) {
-        let (kind, rest) = path.cutAtSlash()
+        let (kind, rest) = path.splitAtSlash()
         if let rest, rest.isEmpty { return nil }
         switch kind {
         case "roles": self = rest.map { .role(String($0)) } ?? .allRoles
@@ -105,8 +105,8 @@ extension AccessResource {
                 self = .allKeyspaces
                 return
             }
-            let (keyspace, name) = rest.cutAtSlash()
-            guard !keyspace.isEmpty, name?.isEmpty != true, name?.cutAtSlash().rest == nil else { return nil }
+            let (keyspace, name) = rest.splitAtSlash()
+            guard !keyspace.isEmpty, name?.isEmpty != true, name?.splitAtSlash().rest == nil else { return nil }
             switch name {
             case nil: self = .keyspace(String(keyspace))
             case "*": self = .allTables(keyspace: String(keyspace))
@@ -124,7 +124,7 @@ extension AccessResource {
     }
 
     private static func function(_ text: Substring) -> AccessResource? {
-        let (keyspace, name) = text.cutAtSlash()
+        let (keyspace, name) = text.splitAtSlash()
         guard !keyspace.isEmpty else { return nil }
         guard let name else { return .functions(keyspace: String(keyspace)) }
         guard name.hasSuffix("]"), let bracket = name.firstIndex(of: "["), bracket > name.startIndex else { return nil }
@@ -139,7 +139,7 @@ extension Substring {
     /// Splits the string at the first slash. `rest` is nil if there is no slash.
     ///
     /// Compares bytes, not characters: a name may start with a combining mark, which would merge with the slash.
-    package func cutAtSlash() -> (first: Substring, rest: Substring?) {
+    package func splitAtSlash() -> (first: Substring, rest: Substring?) {
         guard let slash = utf8.firstIndex(of: UInt8(ascii: "/")) else { return (self, nil) }
         return (self[..<slash], self[utf8.index(after: slash)...])
     }

@@ -49,7 +49,7 @@ package struct AccessRules: Hashable, Sendable {
     package mutating func set(_ ranges: [AddressRange]?, for network: String) { networks[network] = ranges }
 
     /// Revokes all permissions on a dropped resource and its descendants.
-    package mutating func forget(_ resource: AccessResource) {
+    package mutating func revokeAll(_ resource: AccessResource) {
         for known in grants.keys where known.chain.contains(resource) { grants[known] = nil }
     }
 
@@ -81,7 +81,7 @@ package struct AccessRules: Hashable, Sendable {
     }
 
     /// Whether the role may connect from `address`.
-    package func admits(_ role: Role, from address: [UInt8]) -> Bool {
+    package func allowsLogin(_ role: Role, from address: [UInt8]) -> Bool {
         role.networks.isEmpty
             || role.networks.contains { name in
                 let ranges: [AddressRange] = networks[name] ?? AddressRange(name).map { [$0] } ?? []

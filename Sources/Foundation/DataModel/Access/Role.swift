@@ -13,7 +13,7 @@ package struct Role: Hashable, Sendable {
     /// The CIDR blocks and CIDR group names the role may log in from, sorted. Empty means any address.
     package var networks: [String] = []
     /// The metadata epoch in which the role was created. Distinguishes roles that had the same name.
-    package var madeEpoch: UInt64 = 0
+    package var creationEpoch: UInt64 = 0
 
     package static let maximumNameByteCount = 512
 

@@ -2,9 +2,9 @@
 @available(*, deprecated, message: "Nodes no longer use this type, and their indexes may hold other terms.")
 public struct IndexTarget: Sendable {
     /// The encoding of the indexed value; for a map entry, of the entry's value.
-    public let form: ComparableForm
+    public let form: ByteComparableEncoding
     /// The encoding of a map entry's key.
-    public let keyForm: ComparableForm?
+    public let keyForm: ByteComparableEncoding?
     public let analysis: TextAnalysis?
     /// Whether a row has at most one term, taken from an entire column value.
     public let isPlain: Bool
@@ -33,8 +33,8 @@ public struct IndexTarget: Sendable {
             }
         }
         self.column = column.kind == .static || column.kind == .regular ? column.id : nil
-        self.form = ComparableForm(type)
-        self.keyForm = keyType.map { ComparableForm($0) }
+        self.form = ByteComparableEncoding(type)
+        self.keyForm = keyType.map { ByteComparableEncoding($0) }
         self.namesPartitions = column.kind == .partitionKey || column.kind == .static
         if case .vector(.float, _) = type, index.family == .attached {
             self.similarity = VectorSimilarity(index)

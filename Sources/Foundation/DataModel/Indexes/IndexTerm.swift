@@ -14,24 +14,24 @@ public enum IndexTerm {
     /// Returns the term of a value.
     ///
     /// - Throws: if the bytes are not a valid value of the type.
-    public static func of(_ value: RawSpan, _ form: borrowing ComparableForm) throws(InvalidValue) -> [UInt8] {
+    public static func of(_ value: RawSpan, _ form: borrowing ByteComparableEncoding) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: value.byteCount + 8)
         try ComparableEncoder.append(value, form: form, descending: false, to: &writer)
-        return cut(writer.array()[...])
+        return truncated(writer.array()[...])
     }
 
     /// Returns the term of a map entry.
     public static func ofEntry(
-        key: RawSpan, _ keyForm: borrowing ComparableForm, value: RawSpan, _ form: borrowing ComparableForm
+        key: RawSpan, _ keyForm: borrowing ByteComparableEncoding, value: RawSpan, _ form: borrowing ByteComparableEncoding
     ) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: key.byteCount + value.byteCount + 16)
         try ComparableEncoder.append(key, form: keyForm, descending: false, to: &writer)
         try ComparableEncoder.append(value, form: form, descending: false, to: &writer)
-        return cut(writer.array()[...])
+        return truncated(writer.array()[...])
     }
 
     /// Returns the term of a value that is already in byte-comparable encoding.
-    package static func cut(_ component: ArraySlice<UInt8>) -> [UInt8] {
+    package static func truncated(_ component: ArraySlice<UInt8>) -> [UInt8] {
         component.count < 2 ? empty : Array(component.dropFirst().prefix(byteLimit))
     }
 

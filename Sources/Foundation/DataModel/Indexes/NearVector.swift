@@ -20,7 +20,7 @@ public struct NearVector: Sendable {
         left.withUnsafeBufferPointer { left in
             right.withUnsafeBufferPointer { right in
                 guard let a = left.baseAddress, let b = right.baseAddress else { return 0 }
-                return unsafe VectorMath.product(a, b, min(left.count, right.count))
+                return unsafe VectorMath.dotProduct(a, b, min(left.count, right.count))
             }
         }
     }

@@ -14,7 +14,7 @@ package enum VectorMath {
     }
 
     @inline(__always)
-    package static func product(_ left: UnsafePointer<Float>, _ right: UnsafeRawPointer, _ count: Int) -> Float {
+    package static func dotProduct(_ left: UnsafePointer<Float>, _ right: UnsafeRawPointer, _ count: Int) -> Float {
         unsafe martlet_dot_product(left, right, count)
     }
 
@@ -22,12 +22,12 @@ package enum VectorMath {
     ///
     /// Hot: once for each vector that a search visits.
     @inline(__always)
-    package static func product(_ left: UnsafePointer<Int16>, _ right: UnsafePointer<Int8>, _ count: Int) -> Int32 {
+    package static func dotProduct(_ left: UnsafePointer<Int16>, _ right: UnsafePointer<Int8>, _ count: Int) -> Int32 {
         unsafe martlet_dot_product_of_bytes(left, right, count)
     }
 
     /// Computes the dot products of `left` with `products.count` consecutive vectors at `right`.
-    package static func products(
+    package static func dotProducts(
         _ left: [Int16], _ right: UnsafePointer<Int8>, to products: UnsafeMutableBufferPointer<Int32>
     ) {
         unsafe martlet_dot_products_of_bytes(products.baseAddress, left, right, left.count, products.count)
@@ -36,7 +36,7 @@ package enum VectorMath {
     /// Quantizes `left - right` so that the largest element is `most` steps, and also returns the step size.
     ///
     /// - Parameter right: nil for the zero vector.
-    package static func steps(_ left: [Float], less right: [Float]?, most: Float) -> (steps: [Int16], step: Float) {
+    package static func quantize(_ left: [Float], less right: [Float]?, most: Float) -> (steps: [Int16], step: Float) {
         var step: Float = 0
         let steps = [Int16](unsafeUninitializedCapacity: left.count) { steps, count in
             count = left.count

@@ -105,7 +105,7 @@ extension MutationWriter {
         table: UUID, token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer,
         to writer: inout ByteWriter
     ) -> Int {
-        var room: ReservedRoom = writer.room(for: 39 &+ key.count &+ clustering.count)
+        var room: ReservedBytes = writer.room(for: 39 &+ key.count &+ clustering.count)
         room.put(table.high)
         room.put(table.low)
         room.put(token.value)

@@ -17,7 +17,7 @@ public struct PlainRow {
     public var seconds: Int64 = .max
     /// Whether the row is plain as far as it has been read.
     public var isPlain = true
-    @usableFromInline var place: UnsafeRawPointer
+    @usableFromInline var cursor: UnsafeRawPointer
     @usableFromInline let end: UnsafeRawPointer
     @usableFromInline var isMortal: Bool
 
@@ -42,7 +42,7 @@ public struct PlainRow {
         self.column = -1
         self.cellFlags = CellFlags(rawValue: 0)
         self.timestamp = baseTimestamp
-        self.place = unsafe start + headByteCount
+        self.cursor = unsafe start + headByteCount
         self.end = unsafe start + bytes.count
         self.isMortal = flags.contains(.markerExpires)
     }
@@ -51,13 +51,13 @@ public struct PlainRow {
     @inlinable
     @inline(__always)
     public mutating func next() -> Bool {
-        let left: Int = unsafe end - place
+        let left: Int = unsafe end - cursor
         guard left >= 3 else {
             // The flags must be those that a merge would write.
             return stop(left == 0 && isMortal == flags.contains(.mortal))
         }
-        let next = Int(UInt16(bigEndian: unsafe place.loadUnaligned(as: UInt16.self)))
-        let cell: UInt8 = unsafe place.load(fromByteOffset: 2, as: UInt8.self)
+        let next = Int(UInt16(bigEndian: unsafe cursor.loadUnaligned(as: UInt16.self)))
+        let cell: UInt8 = unsafe cursor.load(fromByteOffset: 2, as: UInt8.self)
         // Only the tombstone, expiring and own-timestamp flags are allowed.
         guard cell & ~0x07 == 0, next > column else { return stop(false) }
         column = next
@@ -70,18 +70,18 @@ public struct PlainRow {
         }
         if cell & 0x01 == 0 {
             guard left > offset else { return stop(false) }
-            var length = Int(unsafe place.load(fromByteOffset: offset, as: UInt8.self))
+            var length = Int(unsafe cursor.load(fromByteOffset: offset, as: UInt8.self))
             offset &+= 1
             if length >= 0x80 {
                 guard length < 0xC0, left > offset else { return stop(false) }
-                length = (length & 0x3F) << 8 | Int(unsafe place.load(fromByteOffset: offset, as: UInt8.self))
+                length = (length & 0x3F) << 8 | Int(unsafe cursor.load(fromByteOffset: offset, as: UInt8.self))
                 offset &+= 1
                 guard length >= 0x80 else { return stop(false) }
             }
             offset &+= length
             guard left >= offset else { return stop(false) }
         }
-        unsafe place += offset
+        unsafe cursor += offset
         return true
     }
 
@@ -93,13 +93,13 @@ public struct PlainRow {
         let needed: Int = 3 &+ (isOwn ? 8 : 0) &+ (cell & 0x02 != 0 ? 4 : 0) &+ (isDying ? 8 : 0)
         guard left >= needed else { return 0 }
         if isOwn {
-            timestamp = Int64(bigEndian: unsafe place.loadUnaligned(fromByteOffset: 3, as: Int64.self))
+            timestamp = Int64(bigEndian: unsafe cursor.loadUnaligned(fromByteOffset: 3, as: Int64.self))
             // A merge would not repeat the row's base timestamp.
             guard timestamp != baseTimestamp else { return 0 }
         }
         if isDying {
             isMortal = true
-            seconds = Int64(bigEndian: unsafe place.loadUnaligned(fromByteOffset: needed &- 8, as: Int64.self))
+            seconds = Int64(bigEndian: unsafe cursor.loadUnaligned(fromByteOffset: needed &- 8, as: Int64.self))
         }
         return needed
     }
@@ -116,7 +116,7 @@ public struct PlainRow {
     ///
     /// Hot: once per overwrite of a row. Avoids the merge when an entire row is rewritten.
     public static func overwrites(_ newer: UnsafeRawBufferPointer, _ older: UnsafeRawBufferPointer) -> Bool {
-        if var new = UniformRow(newer), var old = UniformRow(older), new.repeats(&old) { return true }
+        if var new = UniformRow(newer), var old = UniformRow(older), new.overwrites(&old) { return true }
         return covers(newer, older)
     }
 

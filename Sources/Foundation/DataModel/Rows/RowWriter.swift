@@ -16,7 +16,7 @@ public struct RowWriter: Sendable {
         self.start = writer.count
         var flags: RowFlags = []
         self.baseTimestamp = marker?.timestamp ?? baseTimestamp
-        var room: ReservedRoom = writer.room(for: 40)
+        var room: ReservedBytes = writer.room(for: 40)
         room.put(UInt8(0))
         room.put(self.baseTimestamp)
         writer.take(room)
@@ -43,7 +43,7 @@ public struct RowWriter: Sendable {
     ) {
         var cell: CellFlags = isCounter ? .counter : []
         if ttl != 0 { cell.formUnion(.expiring) }
-        head(column: column, cell, timestamp, ttl, expiresSeconds, path, to: &writer)
+        writeCellHeader(column: column, cell, timestamp, ttl, expiresSeconds, path, to: &writer)
         writer.writeLength(value.byteCount)
         writer.write(value)
     }
@@ -52,7 +52,7 @@ public struct RowWriter: Sendable {
     @inlinable
     @inline(__always)
     public static func putUniform(
-        column: UInt16, value: UnsafeRawPointer, byteCount: Int, into room: inout ReservedRoom
+        column: UInt16, value: UnsafeRawPointer, byteCount: Int, into room: inout ReservedBytes
     ) {
         // The column ID, empty flags, and a one- or two-byte length.
         if byteCount < 0x80 {
@@ -69,14 +69,14 @@ public struct RowWriter: Sendable {
     public mutating func tombstone(
         column: UInt16, timestamp: Int64, deletedSeconds: Int64, path: RawSpan? = nil, to writer: inout ByteWriter
     ) {
-        head(column: column, .tombstone, timestamp, 0, deletedSeconds, path, to: &writer)
+        writeCellHeader(column: column, .tombstone, timestamp, 0, deletedSeconds, path, to: &writer)
     }
 
     /// Writes the deletion of all elements of a multi-cell column. Must precede the column's elements.
     @inlinable
     public mutating func columnDeletion(column: UInt16, _ deletion: Deletion, to writer: inout ByteWriter) {
         flags.formUnion(.complex)
-        head(
+        writeCellHeader(
             column: column, [.tombstone, .columnDeletion], deletion.timestamp, 0, deletion.localSeconds, nil,
             to: &writer)
     }
@@ -88,9 +88,9 @@ public struct RowWriter: Sendable {
         let kept: CellFlags = cell.flags.intersection([.tombstone, .expiring, .columnDeletion, .counter])
         if cell.flags.contains(.path) {
             let path = source.extracting(cell.pathOffset..<(cell.pathOffset &+ cell.pathByteCount))
-            head(column: cell.column, kept, cell.timestamp, cell.ttl, cell.seconds, path, to: &writer)
+            writeCellHeader(column: cell.column, kept, cell.timestamp, cell.ttl, cell.seconds, path, to: &writer)
         } else {
-            head(column: cell.column, kept, cell.timestamp, cell.ttl, cell.seconds, nil, to: &writer)
+            writeCellHeader(column: cell.column, kept, cell.timestamp, cell.ttl, cell.seconds, nil, to: &writer)
         }
         if !cell.flags.contains(.tombstone) {
             writer.writeLength(cell.valueByteCount)
@@ -107,7 +107,7 @@ public struct RowWriter: Sendable {
     }
 
     @inlinable
-    mutating func head(
+    mutating func writeCellHeader(
         column: UInt16, _ wanted: CellFlags, _ timestamp: Int64, _ ttl: UInt32, _ seconds: Int64, _ path: RawSpan?,
         to writer: inout ByteWriter
     ) {

@@ -8,7 +8,7 @@ public struct UniformRow {
     /// The current cell, set by `next`.
     public var column: Int
     public var valueByteCount: Int
-    @usableFromInline var place: UnsafeRawPointer
+    @usableFromInline var cursor: UnsafeRawPointer
     @usableFromInline let end: UnsafeRawPointer
 
     /// Reads the header. Returns nil if the row is not uniform. The bytes must outlive the reader.
@@ -22,27 +22,27 @@ public struct UniformRow {
         self.timestamp = Int64(bigEndian: unsafe start.loadUnaligned(fromByteOffset: 1, as: Int64.self))
         self.column = -1
         self.valueByteCount = 0
-        self.place = unsafe start + 9
+        self.cursor = unsafe start + 9
         self.end = unsafe start + bytes.count
     }
 
     /// Whether the entire row has been read, which proves that it is uniform.
     @inlinable
     @inline(__always)
-    public var isAtEnd: Bool { unsafe place == end }
+    public var isAtEnd: Bool { unsafe cursor == end }
 
     /// The start of the current cell's value.
     @inlinable
     @inline(__always)
-    public var value: UnsafeRawPointer { unsafe place.advanced(by: 0 &- valueByteCount) }
+    public var value: UnsafeRawPointer { unsafe cursor.advanced(by: 0 &- valueByteCount) }
 
     /// Advances to the next cell. Returns false at the end, or at a cell that is not uniform.
     @inlinable
     @inline(__always)
     public mutating func next() -> Bool {
-        var start: UnsafeRawPointer = unsafe place + 4
+        var start: UnsafeRawPointer = unsafe cursor + 4
         guard unsafe start <= end else { return false }
-        let head = UInt32(bigEndian: unsafe place.loadUnaligned(as: UInt32.self))
+        let head = UInt32(bigEndian: unsafe cursor.loadUnaligned(as: UInt32.self))
         // The flags, which must be zero, and the first byte of the length.
         var length = Int(head & 0xFFFF)
         if length >= 0x80 {
@@ -54,7 +54,7 @@ public struct UniformRow {
         guard unsafe start + length <= end, Int(head &>> 16) > column else { return false }
         column = Int(head &>> 16)
         valueByteCount = length
-        unsafe place = start + length
+        unsafe cursor = start + length
         return true
     }
 
@@ -69,19 +69,19 @@ public struct UniformRow {
 
     /// Whether this row is a later write of the same columns as `older`.
     @inline(__always)
-    mutating func repeats(_ older: inout UniformRow) -> Bool {
+    mutating func overwrites(_ older: inout UniformRow) -> Bool {
         guard timestamp > older.timestamp, hasMarker || !older.hasMarker && !isAtEnd else { return false }
         // Fast path: short fixed-size values, such as numbers and UUIDs, have equal headers at equal offsets.
-        let shared: Int = unsafe min(end - place, older.end - older.place)
+        let shared: Int = unsafe min(end - cursor, older.end - older.cursor)
         var offset = 0
         while offset <= shared &- 4 {
-            let head: UInt32 = unsafe place.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
-            guard unsafe head == older.place.loadUnaligned(fromByteOffset: offset, as: UInt32.self),
+            let head: UInt32 = unsafe cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
+            guard unsafe head == older.cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self),
                 UInt32(littleEndian: head) & 0x80FF_0000 == 0
             else { break }
             offset &+= 4 &+ Int(UInt32(littleEndian: head) >> 24)
         }
-        if unsafe place + offset == end, unsafe older.place + offset == older.end { return true }
+        if unsafe cursor + offset == end, unsafe older.cursor + offset == older.end { return true }
         while next() {
             guard older.next(), older.column == column else { return false }
         }

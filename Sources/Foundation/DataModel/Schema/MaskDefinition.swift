@@ -44,7 +44,7 @@ public struct MaskDefinition: Hashable, Sendable {
     }
 
     /// Whether the number of arguments is valid for the function.
-    var isComplete: Bool {
+    var hasValidArgumentCount: Bool {
         switch function {
         case .null, .standard: arguments.isEmpty
         case .replace: arguments.count == 1

@@ -33,14 +33,14 @@ extension SchemaCodec {
     ) throws(DecodingError) -> FunctionDefinition {
         var decoder: SchemaDecoder = SchemaDecoder(bytes, types: types)
         let function: FunctionDefinition = try decoder.readFunction()
-        try decoder.end()
+        try decoder.requireEnd()
         return function
     }
 
     package static func decodeDefinition(_ bytes: RawSpan) throws(DecodingError) -> KeyspaceDefinition {
         var decoder = SchemaDecoder(bytes)
         let keyspace: KeyspaceDefinition = try decoder.readDefinition()
-        try decoder.end()
+        try decoder.requireEnd()
         return keyspace
     }
 
@@ -49,7 +49,7 @@ extension SchemaCodec {
     ) throws(DecodingError) -> UserDefinedType {
         var decoder = SchemaDecoder(bytes, types: types)
         let type: UserDefinedType = try decoder.readUserType(keyspace: keyspace)
-        try decoder.end()
+        try decoder.requireEnd()
         return type
     }
 
@@ -58,7 +58,7 @@ extension SchemaCodec {
     ) throws(DecodingError) -> TableDefinition {
         var decoder = SchemaDecoder(bytes, types: types)
         let table: TableDefinition = try decoder.readTable(keyspace: keyspace)
-        try decoder.end()
+        try decoder.requireEnd()
         return table
     }
 }

@@ -21,7 +21,7 @@ struct SchemaDecoder: ~Escapable {
         self.types = types
     }
 
-    func end() throws(DecodingError) {
+    func requireEnd() throws(DecodingError) {
         guard reader.isAtEnd else { throw invalid("bytes after the end") }
     }
 
@@ -168,7 +168,7 @@ struct SchemaDecoder: ~Escapable {
         var mask = MaskDefinition(function)
         if function == .userDefined { mask.userFunction = try readSignature() }
         for _ in 0..<(try readCount()) { mask.arguments.append(try readNullable()) }
-        guard mask.isComplete else { throw invalid("a mask with too many or too few arguments") }
+        guard mask.hasValidArgumentCount else { throw invalid("a mask with too many or too few arguments") }
         return mask
     }
 

@@ -70,7 +70,7 @@ public struct TableDefinition: Hashable, Sendable {
     }
 
     public static func == (left: TableDefinition, right: TableDefinition) -> Bool {
-        left.isUntouched(right) || left.shared.content == right.shared.content
+        left.isIdentical(right) || left.shared.content == right.shared.content
     }
 
     public func hash(into hasher: inout Hasher) {
@@ -83,7 +83,7 @@ public struct TableDefinition: Hashable, Sendable {
     }
 
     /// Whether both values share the same storage, which implies equality without comparing the content.
-    package func isUntouched(_ other: TableDefinition) -> Bool { shared === other.shared }
+    package func isIdentical(_ other: TableDefinition) -> Bool { shared === other.shared }
 
     private mutating func change(_ body: (inout Content) -> Void) {
         var content: Content = shared.content

@@ -10,7 +10,7 @@ extension TableOptions {
     package static let incarnationName = "martlet_incarnation"
 
     /// Records that the table is created with an ID that a dropped table may have had.
-    package mutating func noteRecreation(epoch: UInt64, atMicroseconds microseconds: Int64) {
+    package mutating func recordRecreation(epoch: UInt64, atMicroseconds microseconds: Int64) {
         var writer = ByteWriter(capacity: 16)
         writer.write(epoch)
         writer.write(microseconds)

@@ -13,7 +13,7 @@ extension CQLType {
 
     /// Whether a collection of this type contains `wanted`, compared using `form`.
     package func collection(
-        _ value: [UInt8], contains wanted: [UInt8], _ form: ComparableForm, inKeys: Bool
+        _ value: [UInt8], contains wanted: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
     ) throws(DecodingError) -> Bool {
         let isMap: Bool = if case .map = self { true } else { false }
         var reader: CollectionReader = try CollectionReader(value.span.bytes, isMap: isMap)

@@ -40,7 +40,7 @@ package struct CivilDate: Hashable, Sendable {
     }
 
     /// Whether the month has this day.
-    package var exists: Bool {
+    package var isValid: Bool {
         guard month >= 1, month <= 12, day >= 1 else { return false }
         return day <= CivilDate.dayCount(month: month, year: year)
     }
@@ -132,7 +132,7 @@ struct DateScanner {
             accept("-"), let day = digits(short...2)
         else { return nil }
         let date = CivilDate(year: isNegative ? -year : year, month: month, day: day)
-        return date.exists ? date : nil
+        return date.isValid ? date : nil
     }
 
     /// Whether the whole text is digits after an optional minus.

@@ -13,10 +13,10 @@ public enum CollectionValue {
 
     /// Serializes a set. Sorts the elements by their type's order and keeps the first of any duplicates.
     public static func set(_ elements: [[UInt8]], of type: CQLType) -> [UInt8] {
-        set(elements, form: ComparableForm(type))
+        set(elements, form: ByteComparableEncoding(type))
     }
 
-    static func set(_ elements: [[UInt8]], form: ComparableForm) -> [UInt8] {
+    static func set(_ elements: [[UInt8]], form: ByteComparableEncoding) -> [UInt8] {
         let sorted: [[UInt8]] = stablySorted(elements) { form.order($0, $1) }
         var kept: [[UInt8]] = []
         for element in sorted {
@@ -28,10 +28,10 @@ public enum CollectionValue {
 
     /// Serializes a map sorted by key. For duplicate keys, it keeps the first key and the last value.
     public static func map(_ entries: [(key: [UInt8], value: [UInt8])], keyType: CQLType) -> [UInt8] {
-        map(entries, keyForm: ComparableForm(keyType))
+        map(entries, keyForm: ByteComparableEncoding(keyType))
     }
 
-    static func map(_ entries: [(key: [UInt8], value: [UInt8])], keyForm form: ComparableForm) -> [UInt8] {
+    static func map(_ entries: [(key: [UInt8], value: [UInt8])], keyForm form: ByteComparableEncoding) -> [UInt8] {
         let sorted = stablySorted(entries) { form.order($0.key, $1.key) }
         var kept: [(key: [UInt8], value: [UInt8])] = []
         for entry in sorted {
@@ -75,9 +75,9 @@ public enum CollectionValue {
     /// Returns the value with all nested sets and maps sorted and deduplicated.
     ///
     /// - Throws: `InvalidValue` if the bytes are not a value of the type.
-    @available(*, deprecated, message: "Use ComparableForm(type).normal(bytes).")
+    @available(*, deprecated, message: "Use ByteComparableEncoding(type).normal(bytes).")
     public static func canonical(_ bytes: RawSpan, as type: CQLType) throws(InvalidValue) -> [UInt8] {
-        try ComparableForm(type).normal(bytes)
+        try ByteComparableEncoding(type).normal(bytes)
     }
 
     /// A stable sort, which the standard library does not guarantee.

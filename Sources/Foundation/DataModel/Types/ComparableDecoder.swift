@@ -10,7 +10,7 @@ public enum ComparableDecoder {
     ///
     /// - Returns: false, without appending anything, if the component is null.
     public static func decode(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let start: Int = reader.offset
@@ -24,19 +24,19 @@ public enum ComparableDecoder {
         let kind: ValueKind = form.kind
         switch kind {
         case .int, .date, .float:
-            writer.write(kind.unsorted(try reader.readUInt32() ^ UInt32(mask) &* 0x0101_0101))
+            writer.write(kind.fromSortable(try reader.readUInt32() ^ UInt32(mask) &* 0x0101_0101))
         case .bigint, .timestamp, .time, .double:
-            writer.write(kind.unsorted(try reader.readUInt64() ^ ComparableEncoder.wide(mask)))
+            writer.write(kind.fromSortable(try reader.readUInt64() ^ ComparableEncoder.wide(mask)))
         case .ascii, .blob, .custom, .inet, .text:
             try decodeEscaped(&reader, mask: mask, into: &writer)
         case .timeuuid, .uuid:
             let bytes: RawSpan = try reader.readBytes(16)
             let wide: UInt64 = ComparableEncoder.wide(mask)
-            let (high, low) = kind.unsortedUUID(bytes.uint64(at: 0) ^ wide, bytes.uint64(at: 8) ^ wide)
+            let (high, low) = kind.fromSortableUUID(bytes.uint64(at: 0) ^ wide, bytes.uint64(at: 8) ^ wide)
             writer.write(high)
             writer.write(low)
         case .boolean, .tinyint:
-            writer.write(kind.unsorted(try reader.readUInt8() ^ mask))
+            writer.write(kind.fromSortable(try reader.readUInt8() ^ mask))
         case .smallint:
             writer.write(try reader.readUInt16() ^ 0x8000 ^ UInt16(mask) &* 0x0101)
         case .varint:
@@ -57,7 +57,7 @@ public enum ComparableDecoder {
 
     /// Reads one component and appends it as the native protocol's [bytes]: a length, -1 for null, and the value.
     public static func decodeElement(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) {
         let start: Int = writer.count
         writer.write(Int32(-1))
@@ -71,21 +71,21 @@ public enum ComparableDecoder {
     ///
     /// - Returns: the remaining reserved space, or nil for any other key.
     public static func decodeLone(
-        _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into room: ReservedRoom
-    ) -> ReservedRoom? {
+        _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into room: ReservedBytes
+    ) -> ReservedBytes? {
         let mask: UInt64 = descending ? .max : 0
         guard key.count >= 5, key[0] ^ UInt8(truncatingIfNeeded: mask) == ComparableEncoder.valueHeader else {
             return nil
         }
-        var room: ReservedRoom = room
+        var room: ReservedBytes = room
         room.put(UInt32(truncatingIfNeeded: key.count &- 1))
         if key.count == 9, kind == .timestamp || kind == .bigint {
-            room.put(kind.unsorted(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
+            room.put(kind.fromSortable(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
         } else if key.count == 5, kind == .int || kind == .date {
             let bits = UInt32(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
-            room.put(kind.unsorted(bits ^ UInt32(truncatingIfNeeded: mask)))
+            room.put(kind.fromSortable(bits ^ UInt32(truncatingIfNeeded: mask)))
         } else if key.count == 17, kind == .timeuuid || kind == .uuid {
-            let (high, low) = kind.unsortedUUID(key.bytes.uint64(at: 1) ^ mask, key.bytes.uint64(at: 9) ^ mask)
+            let (high, low) = kind.fromSortableUUID(key.bytes.uint64(at: 1) ^ mask, key.bytes.uint64(at: 9) ^ mask)
             room.put(high)
             room.put(low)
         } else {
@@ -100,11 +100,11 @@ public enum ComparableDecoder {
     @inlinable
     @inline(__always)
     public static func decodeLoneInteger(
-        _ key: UnsafeRawPointer, _ byteCount: Int, mask: UInt64, into room: ReservedRoom
-    ) -> ReservedRoom? {
+        _ key: UnsafeRawPointer, _ byteCount: Int, mask: UInt64, into room: ReservedBytes
+    ) -> ReservedBytes? {
         // Null and the empty value have one byte.
         guard byteCount == 9 else { return nil }
-        var room: ReservedRoom = room
+        var room: ReservedBytes = room
         room.put(UInt32(8))
         room.put(UInt64(bigEndian: unsafe key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask ^ 1 << 63)
         return room
@@ -112,7 +112,7 @@ public enum ComparableDecoder {
 
     /// Skips one component.
     public static func skip(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let start: Int = reader.offset
@@ -269,7 +269,7 @@ public enum ComparableDecoder {
     }
 
     private static func decodeCollection(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let start: Int = writer.count
@@ -293,7 +293,7 @@ public enum ComparableDecoder {
 
     /// Restores the trailing nulls that the encoder omitted, so that the value has all its fields.
     private static func decodeFields(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         var index = 0
@@ -308,7 +308,7 @@ public enum ComparableDecoder {
     }
 
     private static func decodeVector(
-        _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let hasLength: Bool = form.elementByteCount == 0

@@ -33,7 +33,7 @@ public enum ComparableEncoder {
     ///
     /// - Throws: `InvalidValue`, without appending, if the bytes are not a value of the type or the type is unordered.
     public static func append(
-        _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
+        _ value: RawSpan, form: borrowing ByteComparableEncoding, descending: Bool, to writer: inout ByteWriter
     ) throws(InvalidValue) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let count: Int = value.byteCount
@@ -159,7 +159,7 @@ public enum ComparableEncoder {
     }
 
     private static func appendParts(
-        _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
+        _ value: RawSpan, form: borrowing ByteComparableEncoding, descending: Bool, to writer: inout ByteWriter
     ) throws(InvalidValue) {
         let start: Int = writer.count
         var failure: InvalidValue?
@@ -183,7 +183,7 @@ public enum ComparableEncoder {
     }
 
     private static func appendCollection(
-        _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
+        _ value: RawSpan, form: borrowing ByteComparableEncoding, descending: Bool, to writer: inout ByteWriter
     ) throws {
         let isMap: Bool = form.kind == .map
         var reader = try CollectionReader(value, isMap: isMap)
@@ -197,7 +197,7 @@ public enum ComparableEncoder {
 
     /// Omits trailing nulls, because a value with missing trailing fields equals one with null fields.
     private static func appendFields(
-        _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
+        _ value: RawSpan, form: borrowing ByteComparableEncoding, descending: Bool, to writer: inout ByteWriter
     ) throws {
         var reader = TupleReader(value)
         var pendingNulls = 0
@@ -214,7 +214,7 @@ public enum ComparableEncoder {
     }
 
     private static func appendVector(
-        _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
+        _ value: RawSpan, form: borrowing ByteComparableEncoding, descending: Bool, to writer: inout ByteWriter
     ) throws {
         var reader = VectorReader(value, elementByteCount: form.elementByteCount, dimension: form.dimension)
         while let element = try reader.next() {

@@ -30,7 +30,7 @@ struct CompositeLayout {
                 || className.hasPrefix(package + CompositeLayout.dynamicName + "(")
         else { return nil }
         var parser = MarshalClassNameParser(text: Array(className.utf8))
-        guard let layout = try? parser.parseWholeComposite() else { return nil }
+        guard let layout = try? parser.parseCompositeClassName() else { return nil }
         self = layout
     }
 
@@ -147,7 +147,7 @@ extension MarshalClassName {
 
 extension MarshalClassNameParser {
     /// Parses the entire text as a composite class name.
-    mutating func parseWholeComposite() throws(InvalidValue) -> CompositeLayout {
+    mutating func parseCompositeClassName() throws(InvalidValue) -> CompositeLayout {
         let name: String = readWord()
         let layout = try parseComposite(isDynamic: name.hasSuffix(CompositeLayout.dynamicName), depth: 0)
         guard isAtEnd else { throw malformed("Unexpected text after the type") }
@@ -166,7 +166,7 @@ extension MarshalClassNameParser {
         }
         guard accept("("), !accept(")") else { return CompositeLayout(.dynamic([])) }
         repeat {
-            skipBlanks()
+            skipWhitespace()
             let alias = Array(readWord().utf8)
             guard alias.count == 1 else { throw malformed("An alias is a single character") }
             try expect("=")

@@ -6,7 +6,7 @@ package enum DecimalFunctions {
     package static let maximumDigitCount = 512
     private static let minimumDigitCount = 32
     /// Guard digits that absorb intermediate rounding errors.
-    private static let spareDigitCount = 16
+    private static let guardDigitCount = 16
 
     /// e to the power of `number`.
     package static func exponential(_ number: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
@@ -16,9 +16,9 @@ package enum DecimalFunctions {
             throw ArithmeticFailure(number.unscaled.isNegative ? "Underflow" : "Overflow")
         }
         let digitCount: Int = resultDigitCount(number)
-        let space = FixedPoint(digitCount: digitCount + spareDigitCount + 11)
+        let space = FixedPoint(digitCount: digitCount + guardDigitCount + 11)
         let argument: BigInteger = space.fixed(number)
-        let power: Int64 = space.wholeQuotient(argument, space.logarithmOfTen)
+        let power: Int64 = space.flooredQuotient(argument, space.logarithmOfTen)
         let rest: BigInteger = argument - space.logarithmOfTen * BigInteger(power)
         return DecimalValue(space.exponential(rest), scale: space.digitCount - Int(power)).rounded(toDigits: digitCount)
     }
@@ -41,9 +41,9 @@ package enum DecimalFunctions {
         try check(number)
         let (fixed, digitCount) = fixedLogarithm(number)
         if fixed.isZero { return fixed }
-        let space = FixedPoint(digitCount: digitCount + spareDigitCount)
+        let space = FixedPoint(digitCount: digitCount + guardDigitCount)
         let ten = DecimalValue(space.logarithmOfTen, scale: space.digitCount)
-        let places: Int = digitCount + spareDigitCount / 2 - fixed.leadingExponent
+        let places: Int = digitCount + guardDigitCount / 2 - fixed.leadingExponent
         return try fixed.divided(by: ten, scale: places, roundsHalfToEven: true).rounded(toDigits: digitCount)
     }
 
@@ -65,7 +65,7 @@ package enum DecimalFunctions {
         let fromOne: DecimalValue = number.subtracting(DecimalValue(.one, scale: 0))
         if fromOne.isZero { return (.zero, digitCount) }
         let zeros: Int = max(0, -fromOne.leadingExponent)
-        let space = FixedPoint(digitCount: digitCount + spareDigitCount + 11 + zeros)
+        let space = FixedPoint(digitCount: digitCount + guardDigitCount + 11 + zeros)
         let significand = DecimalValue(number.unscaled, scale: number.digitCount - 1)
         let part: BigInteger = space.logarithm(space.fixed(significand), near: significand.doubleValue)
         let whole: BigInteger = part + space.logarithmOfTen * BigInteger(Int64(exponent))
@@ -128,7 +128,7 @@ private struct FixedPoint {
     }
 
     /// Returns the quotient rounded down to an integer.
-    func wholeQuotient(_ dividend: BigInteger, _ divisor: BigInteger) -> Int64 {
+    func flooredQuotient(_ dividend: BigInteger, _ divisor: BigInteger) -> Int64 {
         let (quotient, rest) = dividend.quotientAndRemainder(dividingBy: divisor)
         return quotient.truncatedInt64 - (rest.isNegative ? 1 : 0)
     }

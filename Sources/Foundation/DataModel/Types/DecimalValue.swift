@@ -96,7 +96,7 @@ package struct DecimalValue: Hashable, Sendable {
     package func adding(_ other: DecimalValue) -> DecimalValue {
         if isZero || other.isZero { return sumWithZero(other) }
         let (coarse, fine) = scale <= other.scale ? (self, other) : (other, self)
-        let near: DecimalValue = DecimalValue.broughtNear(fine, to: coarse)
+        let near: DecimalValue = DecimalValue.clampedAddend(fine, to: coarse)
         let common: Int = max(coarse.scale, near.scale)
         let sum: BigInteger =
             coarse.unscaled.multiplied(byPowerOfTen: common - coarse.scale)
@@ -115,7 +115,7 @@ package struct DecimalValue: Hashable, Sendable {
     }
 
     /// Replaces an addend that is too small to affect anything but rounding with a small value of the same sign.
-    private static func broughtNear(_ fine: DecimalValue, to coarse: DecimalValue) -> DecimalValue {
+    private static func clampedAddend(_ fine: DecimalValue, to coarse: DecimalValue) -> DecimalValue {
         let lastPlace: Int = coarse.scale - coarse.digitCount + maximumDigitCount
         let firstPlace: Int = fine.scale - fine.digitCount + 1
         guard firstPlace > coarse.scale + 2, firstPlace > lastPlace + 2 else { return fine }

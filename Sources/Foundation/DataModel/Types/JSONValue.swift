@@ -29,7 +29,7 @@ public indirect enum JSONValue: Hashable, Sendable {
     public init(parsing text: String) throws(InvalidValue) {
         guard text.utf8.count <= JSONValue.maximumByteCount else { throw InvalidValue("The JSON text is too long") }
         var parser = JSONParser(text: Array(text.utf8))
-        self = try parser.parseWhole()
+        self = try parser.parseDocument()
     }
 
     /// Returns the text as a quoted JSON string.
@@ -72,15 +72,15 @@ public indirect enum JSONValue: Hashable, Sendable {
     }
 
     /// An abbreviated rendering for error messages.
-    var shown: String {
+    var abbreviatedText: String {
         switch self {
         case .null: "null"
         case .boolean(let value): String(value)
         case .number(let text): String(text.prefix(128))
         case .string(let text): String(text.prefix(128))
-        case .array(let elements): "[\(elements.prefix(8).map(\.shown).joined(separator: ", "))]"
+        case .array(let elements): "[\(elements.prefix(8).map(\.abbreviatedText).joined(separator: ", "))]"
         case .object(let members):
-            "{\(members.prefix(8).map { "\($0.name.prefix(128))=\($0.value.shown)" }.joined(separator: ", "))}"
+            "{\(members.prefix(8).map { "\($0.name.prefix(128))=\($0.value.abbreviatedText)" }.joined(separator: ", "))}"
         }
     }
 }
@@ -94,15 +94,15 @@ private struct JSONParser {
         self.text = text
     }
 
-    mutating func parseWhole() throws(InvalidValue) -> JSONValue {
+    mutating func parseDocument() throws(InvalidValue) -> JSONValue {
         let value = try parseValue(depth: 0)
-        skipBlanks()
+        skipWhitespace()
         guard offset == text.count else { throw malformed("Unexpected text after the value") }
         return value
     }
 
     private mutating func parseValue(depth: Int) throws(InvalidValue) -> JSONValue {
-        skipBlanks()
+        skipWhitespace()
         switch next {
         case UInt8(ascii: "{"): return try parseObject(depth: depth + 1)
         case UInt8(ascii: "["): return try parseArray(depth: depth + 1)
@@ -118,16 +118,16 @@ private struct JSONParser {
         try checkDepth(depth)
         offset += 1
         var members: [JSONValue.Member] = []
-        skipBlanks()
+        skipWhitespace()
         if accept("}") { return .object(members) }
         repeat {
-            skipBlanks()
+            skipWhitespace()
             guard next == UInt8(ascii: "\"") else { throw malformed("A name is missing") }
             let name: String = try parseString()
-            skipBlanks()
+            skipWhitespace()
             guard accept(":") else { throw malformed("':' is missing") }
             members.append(JSONValue.Member(name: name, value: try parseValue(depth: depth)))
-            skipBlanks()
+            skipWhitespace()
         } while accept(",")
         guard accept("}") else { throw malformed("'}' is missing") }
         return .object(members)
@@ -137,11 +137,11 @@ private struct JSONParser {
         try checkDepth(depth)
         offset += 1
         var elements: [JSONValue] = []
-        skipBlanks()
+        skipWhitespace()
         if accept("]") { return .array(elements) }
         repeat {
             elements.append(try parseValue(depth: depth))
-            skipBlanks()
+            skipWhitespace()
         } while accept(",")
         guard accept("]") else { throw malformed("']' is missing") }
         return .array(elements)
@@ -237,7 +237,7 @@ private struct JSONParser {
         return offset - start
     }
 
-    private mutating func skipBlanks() {
+    private mutating func skipWhitespace() {
         while let character = next, character == 0x20 || character == 0x09 || character == 0x0A || character == 0x0D {
             offset += 1
         }

@@ -43,7 +43,7 @@ public enum MarshalClassName {
     public static func parse(_ text: String) throws(InvalidValue) -> (type: CQLType, isReversed: Bool) {
         guard text.utf8.count <= maximumByteCount else { throw InvalidValue("The type name is too long") }
         var parser = MarshalClassNameParser(text: Array(text.utf8))
-        let parsed = try parser.parseWhole()
+        let parsed = try parser.parseClassName()
         return (parsed.type, parsed.isReversed)
     }
 }
@@ -111,16 +111,16 @@ struct MarshalClassNameParser {
         self.text = text
     }
 
-    mutating func parseWhole() throws(InvalidValue) -> Parsed {
+    mutating func parseClassName() throws(InvalidValue) -> Parsed {
         let parsed = try parseType(depth: 0, isFrozen: false)
-        skipBlanks()
+        skipWhitespace()
         guard offset == text.count else { throw malformed("Unexpected text after the type") }
         return parsed
     }
 
     mutating func parseType(depth: Int, isFrozen: Bool) throws(InvalidValue) -> Parsed {
         guard depth < MarshalClassName.maximumDepth else { throw malformed("Types are nested too deeply") }
-        skipBlanks()
+        skipWhitespace()
         let start = offset
         let word = readWord()
         guard !word.isEmpty else { throw malformed("A class name is missing") }
@@ -183,7 +183,7 @@ struct MarshalClassNameParser {
         try expect("(")
         let element: CQLType = try parseType(depth: depth, isFrozen: true).type
         try expect(",")
-        skipBlanks()
+        skipWhitespace()
         guard let dimension = Int32(readWord()), dimension > 0 else {
             throw malformed("A vector has a positive number of elements")
         }
@@ -193,13 +193,13 @@ struct MarshalClassNameParser {
 
     private mutating func parseUserType(_ depth: Int, isFrozen: Bool) throws(InvalidValue) -> CQLType {
         try expect("(")
-        skipBlanks()
+        skipWhitespace()
         let keyspace: String = readWord()
         try expect(",")
-        skipBlanks()
+        skipWhitespace()
         var type = UserDefinedType(keyspace: keyspace, name: try readHexadecimalName(), fieldNames: [], fieldTypes: [])
         while accept(",") {
-            skipBlanks()
+            skipWhitespace()
             type.fieldNames.append(try readHexadecimalName())
             try expect(":")
             type.fieldTypes.append(try parseType(depth: depth, isFrozen: isFrozen).type)
@@ -212,7 +212,7 @@ struct MarshalClassNameParser {
     /// Keeps an unknown class and its parameters verbatim, provided that the parentheses are balanced.
     private mutating func customClass(named name: String, from start: Int) throws(InvalidValue) -> CQLType {
         var open = 0
-        skipBlanks()
+        skipWhitespace()
         if offset < text.count, text[offset] == UInt8(ascii: "(") {
             repeat {
                 guard offset < text.count else { throw malformed("A bracket is not closed") }
@@ -250,14 +250,14 @@ struct MarshalClassNameParser {
         }
     }
 
-    mutating func skipBlanks() {
+    mutating func skipWhitespace() {
         while offset < text.count, text[offset] == UInt8(ascii: " ") || text[offset] == UInt8(ascii: "\t") {
             offset += 1
         }
     }
 
     mutating func accept(_ character: Unicode.Scalar) -> Bool {
-        skipBlanks()
+        skipWhitespace()
         guard offset < text.count, text[offset] == UInt8(ascii: character) else { return false }
         offset += 1
         return true

@@ -118,7 +118,7 @@ extension CQLType {
             let elements: [[UInt8]] = try element.elements(of: json, "a list", "list")
             guard elements.count == dimension else {
                 throw InvalidValue(
-                    "List had incorrect size: expected \(dimension) but given \(elements.count); \(json.shown)")
+                    "List had incorrect size: expected \(dimension) but given \(elements.count); \(json.abbreviatedText)")
             }
             return try CollectionValue.vector(elements, of: element)
         default: return try scalarBytes(ofJSON: json)
@@ -130,8 +130,8 @@ extension CQLType {
         case (.blob, .string(let text)), (.custom, .string(let text)):
             guard text.hasPrefix("0x") || text.hasPrefix("0X") else {
                 throw InvalidValue(
-                    "Value '\(json.shown)' is not a valid blob representation: String representation of blob is missing 0x "
-                        + "prefix: \(json.shown)"
+                    "Value '\(json.abbreviatedText)' is not a valid blob representation: String representation of blob is missing 0x "
+                        + "prefix: \(json.abbreviatedText)"
                 )
             }
             return try valueBytes(ofText: text)
@@ -172,7 +172,7 @@ extension CQLType {
     }
 
     private func mismatch(_ expected: String, _ json: JSONValue) -> InvalidValue {
-        InvalidValue("Expected \(expected), but got a \(json.className): \(json.shown)")
+        InvalidValue("Expected \(expected), but got a \(json.className): \(json.abbreviatedText)")
     }
 
     /// Parses JSON nested in a string, which is how an object holds a compound key.
@@ -218,10 +218,10 @@ extension CQLType {
             throw CQLType.tuple(fields).mismatch("a list representation of a tuple", plain)
         }
         guard values.count <= fields.count else {
-            throw InvalidValue("Tuple contains extra items (expected \(fields.count)): \(plain.shown)")
+            throw InvalidValue("Tuple contains extra items (expected \(fields.count)): \(plain.abbreviatedText)")
         }
         guard values.count == fields.count else {
-            throw InvalidValue("Tuple is missing items (expected \(fields.count)): \(plain.shown)")
+            throw InvalidValue("Tuple is missing items (expected \(fields.count)): \(plain.abbreviatedText)")
         }
         var parts: [[UInt8]?] = []
         for (field, value) in zip(fields, values) { parts.append(try field.valueBytes(ofJSON: value)) }

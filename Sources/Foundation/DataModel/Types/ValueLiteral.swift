@@ -45,28 +45,28 @@ extension CQLType {
         case .int: return try CQLType.integer(text, Int32.self, "Unable to make int from '")
         case .bigint, .counter: return try CQLType.integer(text, Int64.self, "Unable to make long from '")
         case .varint:
-            guard let number = BigInteger(text: text) else { throw refusal("unable to make int from '", text) }
+            guard let number = BigInteger(text: text) else { throw parseError("unable to make int from '", text) }
             return number.twosComplement
         case .decimal:
             guard let bytes = DecimalText.valueBytes(text) else {
-                throw refusal("unable to make BigDecimal from '", text)
+                throw parseError("unable to make BigDecimal from '", text)
             }
             return bytes
         case .float:
             guard let number = FloatingPointText.parse(text, as: Float.self) else {
-                throw refusal("Unable to make float from '", text)
+                throw parseError("Unable to make float from '", text)
             }
             return CQLType.bytes(number.bitPattern)
         case .double:
             guard let number = FloatingPointText.parse(text, as: Double.self) else {
-                throw refusal("Unable to make double from '", text)
+                throw parseError("Unable to make double from '", text)
             }
             return CQLType.bytes(number.bitPattern)
         case .boolean:
             switch text.lowercased() {
             case "true": return [1]
             case "false": return [0]
-            default: throw refusal("unable to make boolean from '", text)
+            default: throw parseError("unable to make boolean from '", text)
             }
         case .custom:
             if case .custom(let className) = self, let layout = CompositeLayout(className: className) {
@@ -80,11 +80,11 @@ extension CQLType {
         case .duration: return try CQLDuration(text: text).valueBytes
         case .inet:
             guard let bytes = InternetAddressText.bytes(text) else {
-                throw refusal("Unable to make inet address from '", text)
+                throw parseError("Unable to make inet address from '", text)
             }
             return bytes
         case .uuid, .timeuuid:
-            guard let identifier = UUID(text: text) else { throw refusal("Unable to make UUID from '", text) }
+            guard let identifier = UUID(text: text) else { throw parseError("Unable to make UUID from '", text) }
             guard kind == .uuid || identifier.version == 1 else {
                 throw InvalidValue("TimeUUID supports only version 1 UUIDs")
             }
@@ -95,7 +95,7 @@ extension CQLType {
         }
     }
 
-    private func refusal(_ start: String, _ text: String) -> InvalidValue {
+    private func parseError(_ start: String, _ text: String) -> InvalidValue {
         InvalidValue("\(start)\(text.prefix(256))'")
     }
 

@@ -16,11 +16,11 @@ public struct ValueValidator: Sendable {
     private let dimension: Int
     private let elementByteCount: Int
     /// Set for types that contain sets or maps, whose elements clients may send in any order.
-    private let unordered: ComparableForm?
+    private let unordered: ByteComparableEncoding?
 
     public init(_ type: CQLType) {
         self.kind = type.kind
-        let form = ComparableForm(type)
+        let form = ByteComparableEncoding(type)
         self.unordered = form.hasUnorderedParts ? form : nil
         self.parts = type.parts.map(ValueValidator.init)
         if case .vector(let element, let dimension) = type {
@@ -48,7 +48,7 @@ public struct ValueValidator: Sendable {
         }
     }
 
-    /// Validates a value and returns it in normal form; see `ComparableForm.normal`.
+    /// Validates a value and returns it in normal form; see `ByteComparableEncoding.normal`.
     public func normal(_ bytes: [UInt8]) throws(InvalidValue) -> [UInt8] {
         try check(bytes.span.bytes)
         guard let unordered, !unordered.isNormal(bytes.span.bytes) else { return bytes }

@@ -8,7 +8,7 @@ package enum Snappy {
     package static let maximumExpansion: Int = 32
 
     /// Returns a block's declared length and the offset of its first element, or nil if the header is malformed.
-    package static func announcedLength(_ block: UnsafeRawBufferPointer) -> (byteCount: Int, start: Int)? {
+    package static func declaredLength(_ block: UnsafeRawBufferPointer) -> (byteCount: Int, start: Int)? {
         var length: UInt64 = 0
         for index in 0..<min(block.count, 5) {
             length |= UInt64(block[index] & 0x7F) << UInt64(index * 7)

@@ -12,7 +12,7 @@ package struct LateBinding<Value> {
     }
 
     package var value: Value {
-        guard let bound else { ruleBroken("\(Value.self) is bound before its first use", file: #fileID, line: #line) }
+        guard let bound else { invariantViolated("\(Value.self) is bound before its first use", file: #fileID, line: #line) }
         return bound
     }
 }

@@ -6,7 +6,7 @@
 public func require(
     _ rule: @autoclosure () -> Bool, _ text: @autoclosure () -> String, file: StaticString = #fileID, line: UInt = #line
 ) {
-    if !rule() { ruleBroken(text(), file: file, line: line) }
+    if !rule() { invariantViolated(text(), file: file, line: line) }
 }
 
 /// Runs a whole-structure check in debug builds and in the simulator only.
@@ -20,6 +20,6 @@ public func expensively(_ check: () -> Void) {
 
 @inline(never)
 @usableFromInline
-func ruleBroken(_ text: String, file: StaticString, line: UInt) -> Never {
+func invariantViolated(_ text: String, file: StaticString, line: UInt) -> Never {
     fatalError("broken rule: \(text)", file: file, line: line)
 }

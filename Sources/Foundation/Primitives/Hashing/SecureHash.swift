@@ -35,38 +35,38 @@ public enum SHA1 {
 /// SHA-224, SHA-256, SHA-384 and SHA-512 (FIPS 180-4), for hashing values at a client's request.
 public enum SHA2 {
     public static func digest224(_ message: [UInt8]) -> [UInt8] {
-        Array(digest(message, start224, constants256, turns256)[..<28])
+        Array(digest(message, start224, constants256, rotations256)[..<28])
     }
 
     public static func digest256(_ message: [UInt8]) -> [UInt8] {
-        digest(message, start256, constants256, turns256)
+        digest(message, start256, constants256, rotations256)
     }
 
     public static func digest384(_ message: [UInt8]) -> [UInt8] {
-        Array(digest(message, start384, constants512, turns512)[..<48])
+        Array(digest(message, start384, constants512, rotations512)[..<48])
     }
 
     public static func digest512(_ message: [UInt8]) -> [UInt8] {
-        digest(message, start512, constants512, turns512)
+        digest(message, start512, constants512, rotations512)
     }
 
     /// The rotation and shift amounts: Σ0 and Σ1 for the state, σ0 and σ1 for the message schedule.
-    private struct Turns {
+    private struct Rotations {
         let first: (Int, Int, Int)
         let second: (Int, Int, Int)
         let early: (Int, Int, shift: Int)
         let late: (Int, Int, shift: Int)
     }
 
-    private static var turns256: Turns {
-        Turns(first: (2, 13, 22), second: (6, 11, 25), early: (7, 18, 3), late: (17, 19, 10))
+    private static var rotations256: Rotations {
+        Rotations(first: (2, 13, 22), second: (6, 11, 25), early: (7, 18, 3), late: (17, 19, 10))
     }
-    private static var turns512: Turns {
-        Turns(first: (28, 34, 39), second: (14, 18, 41), early: (1, 8, 7), late: (19, 61, 6))
+    private static var rotations512: Rotations {
+        Rotations(first: (28, 34, 39), second: (14, 18, 41), early: (1, 8, 7), late: (19, 61, 6))
     }
 
     private static func digest<Word: FixedWidthInteger & UnsignedInteger>(
-        _ message: [UInt8], _ start: [Word], _ constants: [Word], _ turns: Turns
+        _ message: [UInt8], _ start: [Word], _ constants: [Word], _ turns: Rotations
     ) -> [UInt8] {
         let blockByteCount: Int = Word.bitWidth * 2
         let padded: [UInt8] = padded(message, blockByteCount: blockByteCount)
@@ -80,30 +80,30 @@ public enum SHA2 {
     }
 
     private static func absorb<Word: FixedWidthInteger & UnsignedInteger>(
-        _ padded: [UInt8], at start: Int, into state: inout [Word], _ constants: [Word], _ turns: Turns
+        _ padded: [UInt8], at start: Int, into state: inout [Word], _ constants: [Word], _ turns: Rotations
     ) {
         var words: [Word] = words(padded, at: start)
         for index in 16..<constants.count {
             let early: Word = words[index - 15]
             let late: Word = words[index - 2]
-            let first: Word = turned(early, turns.early.0) ^ turned(early, turns.early.1) ^ early >> Word(turns.early.2)
-            let second: Word = turned(late, turns.late.0) ^ turned(late, turns.late.1) ^ late >> Word(turns.late.2)
+            let first: Word = rotatedRight(early, turns.early.0) ^ rotatedRight(early, turns.early.1) ^ early >> Word(turns.early.2)
+            let second: Word = rotatedRight(late, turns.late.0) ^ rotatedRight(late, turns.late.1) ^ late >> Word(turns.late.2)
             words.append(words[index - 16] &+ first &+ words[index - 7] &+ second)
         }
         var v: [Word] = state
         for index in constants.indices {
             let second: Word =
-                turned(v[4], turns.second.0) ^ turned(v[4], turns.second.1) ^ turned(v[4], turns.second.2)
+                rotatedRight(v[4], turns.second.0) ^ rotatedRight(v[4], turns.second.1) ^ rotatedRight(v[4], turns.second.2)
             let choice: Word = (v[4] & v[5]) ^ (~v[4] & v[6])
             let one: Word = v[7] &+ second &+ choice &+ constants[index] &+ words[index]
-            let first: Word = turned(v[0], turns.first.0) ^ turned(v[0], turns.first.1) ^ turned(v[0], turns.first.2)
+            let first: Word = rotatedRight(v[0], turns.first.0) ^ rotatedRight(v[0], turns.first.1) ^ rotatedRight(v[0], turns.first.2)
             let majority: Word = (v[0] & v[1]) ^ (v[0] & v[2]) ^ (v[1] & v[2])
             v = [one &+ first &+ majority, v[0], v[1], v[2], v[3] &+ one, v[4], v[5], v[6]]
         }
         for index in state.indices { state[index] &+= v[index] }
     }
 
-    private static func turned<Word: FixedWidthInteger & UnsignedInteger>(_ word: Word, _ count: Int) -> Word {
+    private static func rotatedRight<Word: FixedWidthInteger & UnsignedInteger>(_ word: Word, _ count: Int) -> Word {
         word >> Word(count) | word << Word(Word.bitWidth - count)
     }
 

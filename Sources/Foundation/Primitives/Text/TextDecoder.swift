@@ -6,13 +6,13 @@ package struct UndecodableText: Error, Equatable, Sendable, CustomStringConverti
     package let byte: UInt8
     package let encoding: TextEncoding
     /// The file's probable encoding, if there is evidence for one.
-    package let likely: TextEncoding?
+    package let likelyEncoding: TextEncoding?
 
     package var description: String {
         let digits: String = String(byte, radix: 16, uppercase: true)
         let place =
             "line \(line), column \(column): the byte 0x\(byte < 16 ? "0" : "")\(digits) is not \(encoding.rawValue)"
-        return likely.map { place + "; the text is probably \($0.rawValue)" } ?? place
+        return likelyEncoding.map { place + "; the text is probably \($0.rawValue)" } ?? place
     }
 }
 
@@ -22,7 +22,7 @@ package struct UndecodableText: Error, Equatable, Sendable, CustomStringConverti
 /// and are never replaced.
 package struct TextDecoder {
     private var encoding: TextEncoding
-    private let isChosen: Bool
+    private let isEncodingExplicit: Bool
     private var hasStarted = false
     /// The bytes of an incomplete character.
     private var pending: [UInt8] = []
@@ -32,7 +32,7 @@ package struct TextDecoder {
     /// - Parameter encoding: nil for UTF-8, or for the encoding indicated by the byte order mark.
     package init(_ encoding: TextEncoding? = nil) {
         self.encoding = encoding ?? .utf8
-        self.isChosen = encoding != nil
+        self.isEncodingExplicit = encoding != nil
     }
 
     /// Decodes a complete text.
@@ -50,7 +50,7 @@ package struct TextDecoder {
         var bytes: [UInt8] = pending.isEmpty ? more : pending + more
         pending = []
         if !hasStarted {
-            guard isLast || !TextDecoder.mayBeMarked(bytes) else {
+            guard isLast || !TextDecoder.needsMoreToDetectEncoding(bytes) else {
                 pending = bytes
                 return []
             }
@@ -66,7 +66,7 @@ package struct TextDecoder {
     }
 
     /// Whether more bytes are needed to detect a byte order mark, or UTF-16 without one.
-    private static func mayBeMarked(_ bytes: [UInt8]) -> Bool {
+    private static func needsMoreToDetectEncoding(_ bytes: [UInt8]) -> Bool {
         if bytes.count < 2 { return true }
         return bytes.count < 4 && (bytes[0] == 0 || bytes[0] >= 0xEF || bytes[1] == 0)
     }
@@ -82,7 +82,7 @@ package struct TextDecoder {
         } else if bytes.starts(with: [0xFE, 0xFF]) {
             encoding = .utf16BigEndian
             bytes.removeFirst(2)
-        } else if !isChosen, bytes.count >= 4 {
+        } else if !isEncodingExplicit, bytes.count >= 4 {
             // ASCII in UTF-16 without a byte order mark is valid UTF-8, with a NUL next to each character.
             let isZero: [Bool] = bytes.prefix(4).map { $0 == 0 }
             if isZero == [false, true, false, true] { throw fault(0, .utf16LittleEndian) }
@@ -93,11 +93,11 @@ package struct TextDecoder {
     // MARK: UTF-8
 
     private mutating func decodeUTF8(_ bytes: [UInt8], isLast: Bool) throws(UndecodableText) -> [UInt8] {
-        let end: Int = isLast ? bytes.count : TextDecoder.lastWholeCharacter(bytes)
-        if let offset = TextDecoder.firstFault(bytes[..<end]) {
+        let end: Int = isLast ? bytes.count : TextDecoder.endOfCompleteCharacters(bytes)
+        if let offset = TextDecoder.firstInvalidOffset(bytes[..<end]) {
             let byte: UInt8 = bytes[offset]
             advance(bytes[..<offset])
-            throw fault(byte, TextDecoder.guess(bytes, at: offset))
+            throw fault(byte, TextDecoder.guessEncoding(bytes, at: offset))
         }
         advance(bytes[..<end])
         if end == bytes.count { return bytes }
@@ -105,7 +105,7 @@ package struct TextDecoder {
         return Array(bytes[..<end])
     }
 
-    private static func firstFault(_ bytes: ArraySlice<UInt8>) -> Int? {
+    private static func firstInvalidOffset(_ bytes: ArraySlice<UInt8>) -> Int? {
         do throws(UTF8.ValidationError) {
             _ = try UTF8Span(validating: bytes.span)
             return nil
@@ -115,7 +115,7 @@ package struct TextDecoder {
     }
 
     /// Returns the offset of a trailing incomplete character, or the byte count if there is none.
-    private static func lastWholeCharacter(_ bytes: [UInt8]) -> Int {
+    private static func endOfCompleteCharacters(_ bytes: [UInt8]) -> Int {
         for back in 1...3 where back <= bytes.count {
             let byte: UInt8 = bytes[bytes.count - back]
             if byte & 0xC0 == 0x80 { continue }
@@ -138,7 +138,7 @@ package struct TextDecoder {
     }
 
     /// Guesses the legacy encoding of text that is invalid UTF-8 at `offset`.
-    private static func guess(_ bytes: [UInt8], at offset: Int) -> TextEncoding {
+    private static func guessEncoding(_ bytes: [UInt8], at offset: Int) -> TextEncoding {
         // A byte between two letters is probably a letter. Windows has accented letters from 0xC0 up. DOS has them
         // below 0xA6, where Windows has punctuation, of which only the apostrophe (0x92) occurs inside words.
         var (windows, dos): (Int, Int) = (0, 0)
@@ -155,7 +155,7 @@ package struct TextDecoder {
     }
 
     private func fault(_ byte: UInt8, _ likely: TextEncoding?) -> UndecodableText {
-        UndecodableText(line: line, column: column, byte: byte, encoding: encoding, likely: likely)
+        UndecodableText(line: line, column: column, byte: byte, encoding: encoding, likelyEncoding: likely)
     }
 
     // MARK: Other encodings

@@ -17,7 +17,7 @@ package enum TextEncoding: String, CaseIterable, Sendable {
     /// Looks up an encoding by name or alias, ignoring case and hyphens.
     package init?(named name: String) {
         let letters: String = name.lowercased().filter { $0.isLetter || $0.isNumber }
-        if let known = TextEncoding.otherNames[letters] {
+        if let known = TextEncoding.aliases[letters] {
             self = known
             return
         }
@@ -31,7 +31,7 @@ package enum TextEncoding: String, CaseIterable, Sendable {
     /// A list of all encoding names, to show to the user.
     package static var names: String { allCases.map(\.rawValue).joined(separator: ", ") }
 
-    private static let otherNames: [String: TextEncoding] = [
+    private static let aliases: [String: TextEncoding] = [
         "ascii": .utf8, "usascii": .utf8, "utf8sig": .utf8, "u8": .utf8, "unicode": .utf16, "ucs2": .utf16,
         "latin1": .latin1, "l1": .latin1, "latin2": .latin2, "latin9": .latin9, "cp1250": .windows1250,
         "cp1251": .windows1251, "cp1252": .windows1252, "ansi": .windows1252, "ibm850": .codePage850,

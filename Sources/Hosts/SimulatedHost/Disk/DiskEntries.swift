@@ -28,7 +28,7 @@ func sortedByBytes(_ names: some Sequence<String>) -> [String] {
 }
 
 /// A directory change that is not durable yet.
-struct PendingName {
+struct PendingDirectoryChange {
     enum Change {
         case add(StoredDirectory, String, DiskEntry)
         case remove(StoredDirectory, String, DiskEntry)
@@ -112,7 +112,7 @@ final class StoredFile {
 
     /// Models a failed sync: the kernel marks the dirty pages clean, so they stay readable but no later sync writes
     /// them.
-    func forgetPending(through sequence: UInt64) {
+    func discardPending(through sequence: UInt64) {
         pending.removeAll { $0.sequence <= sequence }
     }
 
@@ -122,7 +122,7 @@ final class StoredFile {
     }
 
     /// Replaces the contents durably, without any disk operation.
-    func plant(_ bytes: [UInt8]) {
+    func replaceContents(_ bytes: [UInt8]) {
         content = SparseBytes(bytes)
         durable = content
         pending = []
@@ -140,7 +140,7 @@ final class StoredFile {
             switch mode {
             case .losesAll: break
             case .keepsAll: apply(write.change)
-            case .mixes: settle(write.change, &generator)
+            case .mixes: keepLoseOrTear(write.change, &generator)
             }
         }
         pending = []
@@ -155,7 +155,7 @@ final class StoredFile {
     }
 
     /// Keeps, loses or tears one change.
-    private func settle(_ change: PendingWrite.Change, _ generator: inout SeededGenerator) {
+    private func keepLoseOrTear(_ change: PendingWrite.Change, _ generator: inout SeededGenerator) {
         let choice: Int = generator.below(3)
         switch change {
         case .size:

@@ -33,7 +33,7 @@ package struct DiskFaults: Sendable {
     /// The limit on the total size of all files. Nil means no limit.
     package var capacityByteCount: Int?
     /// A directory on a different file system. Hard links cannot cross its boundary.
-    package var foreignFolder: String?
+    package var crossDeviceDirectory: String?
     /// The probability that `readIfCached` misses.
     package var cacheMissProbability: Double = 0.1
     package var latency = SimulatedLatency(minimum: .microseconds(20), maximum: .microseconds(200))

@@ -9,10 +9,10 @@ import Primitives
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MountedDisk: Disk, @unchecked Sendable {
     let disk: SimulatedDisk
-    let life: ProcessLife
+    let life: ProcessLifetime
     unowned let world: SimulatedWorld
 
-    init(disk: SimulatedDisk, life: ProcessLife, world: SimulatedWorld) {
+    init(disk: SimulatedDisk, life: ProcessLifetime, world: SimulatedWorld) {
         self.disk = disk
         self.life = life
         self.world = world
@@ -28,10 +28,10 @@ final class MountedDisk: Disk, @unchecked Sendable {
         _ name: StaticString, _ path: String, _ effect: () throws(DiskError) -> Value,
         failure: () -> Void = {}, finish: (Value) -> Void = { _ in }
     ) async throws(DiskError) -> Value {
-        if life.isOver { await neverReturn() }
+        if life.hasEnded { await neverReturn() }
         let outcome: Result<Value, DiskError>
         switch disk.begin(name, path) {
-        case .goesOn:
+        case .proceeds:
             outcome = Result(catching: effect)
         case .fails:
             failure()
@@ -41,7 +41,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
             disk.stopMachine()
             await neverReturn()
         }
-        await world.pause(nanoseconds: disk.latencyNanoseconds(), on: life.diskLane)
+        await world.sleep(nanoseconds: disk.latencyNanoseconds(), on: life.diskLane)
         let value: Value = try outcome.get()
         finish(value)
         return value
@@ -79,7 +79,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
 
     func remove(_ path: String) async throws(DiskError) {
         try await perform("remove", path) { () throws(DiskError) in
-            let place = try disk.place(of: path)
+            let place = try disk.parentAndName(of: path)
             guard let entry = place.directory.names[place.name] else { throw .notFound(path: path) }
             if case .directory(let directory) = entry, !directory.names.isEmpty {
                 throw .failed(path: path, code: SystemErrorNumber.directoryNotEmpty, reason: "Directory not empty")
@@ -90,9 +90,9 @@ final class MountedDisk: Disk, @unchecked Sendable {
 
     func rename(_ source: String, to target: String) async throws(DiskError) {
         try await perform("rename", source) { () throws(DiskError) in
-            let from = try disk.place(of: source)
+            let from = try disk.parentAndName(of: source)
             guard let entry = from.directory.names[from.name] else { throw .notFound(path: source) }
-            let to = try disk.place(of: target)
+            let to = try disk.parentAndName(of: target)
             switch (entry, to.directory.names[to.name]) {
             case (.file, .directory):
                 throw .failed(path: target, code: SystemErrorNumber.isADirectory, reason: "Is a directory")
@@ -111,10 +111,10 @@ final class MountedDisk: Disk, @unchecked Sendable {
     func link(_ source: String, to target: String) async throws(DiskError) {
         try await perform("link", target) { () throws(DiskError) in
             let file: StoredFile = try disk.file(at: source)
-            if let foreign = disk.faults.foreignFolder, source.hasPrefix(foreign) != target.hasPrefix(foreign) {
+            if let foreign = disk.faults.crossDeviceDirectory, source.hasPrefix(foreign) != target.hasPrefix(foreign) {
                 throw .failed(path: source, code: SystemErrorNumber.crossDevice, reason: "Invalid cross-device link")
             }
-            let to = try disk.place(of: target)
+            let to = try disk.parentAndName(of: target)
             guard to.directory.names[to.name] == nil else { throw .alreadyExists(path: target) }
             disk.changeNames(.add(to.directory, to.name, .file(file)))
         }
@@ -138,7 +138,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
     func open(_ path: String, _ mode: DiskOpenMode) async throws(DiskError) -> any DiskFile {
         let file: StoredFile = try await perform("open", path) { () throws(DiskError) in
             if mode == .read || mode == .readFromMedium { return try disk.file(at: path) }
-            let place = try disk.place(of: path)
+            let place = try disk.parentAndName(of: path)
             switch place.directory.names[place.name] {
             case .directory:
                 throw .failed(path: path, code: SystemErrorNumber.isADirectory, reason: "Is a directory")
@@ -160,7 +160,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
     func openLog(_ path: String, byteCount: Int, access: LogAccess) async throws(DiskError) -> any LogFile {
         let opened: (file: StoredFile, through: UInt64) = try await perform("openLog", path) { () throws(DiskError) in
             guard byteCount > 0 else { throw .invalid(path) }
-            let place = try disk.place(of: path)
+            let place = try disk.parentAndName(of: path)
             switch place.directory.names[place.name] {
             case .directory:
                 throw .failed(path: path, code: SystemErrorNumber.isADirectory, reason: "Is a directory")

@@ -36,7 +36,7 @@ extension SimulatedDisk {
     }
 
     /// Returns the parent directory and the last component of a path.
-    func place(of path: String) throws(DiskError) -> (directory: StoredDirectory, name: String) {
+    func parentAndName(of path: String) throws(DiskError) -> (directory: StoredDirectory, name: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast() else { throw .invalid(path) }
         var directory: StoredDirectory = root
@@ -73,7 +73,7 @@ extension SimulatedDisk {
     }
 
     /// Durably creates a file and its directories, without a disk operation.
-    package func plant(_ bytes: [UInt8], at path: String) {
+    package func putFile(_ bytes: [UInt8], at path: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast() else { return }
         var directory: StoredDirectory = root
@@ -88,15 +88,15 @@ extension SimulatedDisk {
             directory.durableNames[part] = .directory(next)
             directory = next
         }
-        if case .file(let file) = directory.names[name] { return file.plant(bytes) }
+        if case .file(let file) = directory.names[name] { return file.replaceContents(bytes) }
         let file = StoredFile()
-        file.plant(bytes)
+        file.replaceContents(bytes)
         directory.names[name] = .file(file)
         directory.durableNames[name] = .file(file)
     }
 
     /// Durably removes a file, without a disk operation.
-    package func vanish(_ path: String) {
+    package func deleteFile(_ path: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast(), case .directory(let directory) = entry(at: parts.joined(separator: "/"))
         else {
@@ -119,7 +119,7 @@ extension SimulatedDisk {
     }
 
     /// Makes all reads of a byte range fail, like a bad sector.
-    package func wearOut(_ bytes: Range<Int>, in path: String) {
+    package func markUnreadable(_ bytes: Range<Int>, in path: String) {
         if case .file(let file) = entry(at: path) { file.unreadable = bytes }
     }
 

@@ -19,7 +19,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     package private(set) var operationCount = 0
 
     let root = StoredDirectory()
-    var pendingNames: [PendingName] = []
+    var pendingNames: [PendingDirectoryChange] = []
     var lockedDirectories: [StoredDirectory] = []
     var openPaths: [(number: Int, path: String, file: StoredFile)] = []
     var generator: SeededGenerator
@@ -38,7 +38,7 @@ package final class SimulatedDisk: @unchecked Sendable {
 
     /// The outcome of an operation that starts now.
     enum Fate {
-        case goesOn
+        case proceeds
         case fails
         case crashes
     }
@@ -49,9 +49,9 @@ package final class SimulatedDisk: @unchecked Sendable {
         world.record("\(name) \(path)")
         if let last = crashAfterOperation, ordinal >= last { return .crashes }
         if faults.failingOperation == ordinal { return .fails }
-        guard faults.failureProbability > 0 else { return .goesOn }
-        if let part = faults.failingPathPart, !contains(path, part) { return .goesOn }
-        return generator.chance(faults.failureProbability) ? .fails : .goesOn
+        guard faults.failureProbability > 0 else { return .proceeds }
+        if let part = faults.failingPathPart, !contains(path, part) { return .proceeds }
+        return generator.chance(faults.failureProbability) ? .fails : .proceeds
     }
 
     func latencyNanoseconds() -> UInt64 {
@@ -82,8 +82,8 @@ package final class SimulatedDisk: @unchecked Sendable {
         openPaths.removeAll { $0.number == number }
     }
 
-    func changeNames(_ change: PendingName.Change) {
-        pendingNames.append(PendingName(sequence: nextChange(), change: change))
+    func changeNames(_ change: PendingDirectoryChange.Change) {
+        pendingNames.append(PendingDirectoryChange(sequence: nextChange(), change: change))
         switch change {
         case .add(let directory, let name, let entry): directory.names[name] = entry
         case .remove(let directory, let name, _): directory.names[name] = nil
@@ -94,7 +94,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     }
 
     func makeNamesDurable(of directory: StoredDirectory, through sequence: UInt64) {
-        var kept: [PendingName] = []
+        var kept: [PendingDirectoryChange] = []
         for pending in pendingNames {
             if pending.directory === directory, pending.sequence <= sequence {
                 pending.makeDurable()

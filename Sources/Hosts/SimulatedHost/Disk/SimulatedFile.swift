@@ -32,7 +32,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
     }
 
     func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int? {
-        guard !isClosed, !mount.life.isOver, offset >= 0 else { return nil }
+        guard !isClosed, !mount.life.hasEnded, offset >= 0 else { return nil }
         if mount.disk.generator.chance(mount.disk.faults.cacheMissProbability) { return nil }
         if file.cannotRead(target.count, at: offset) { return nil }
         return file.content.read(into: target, at: offset)
@@ -63,7 +63,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
         _ = try await mount.perform("sync", path) { () throws(DiskError) in
             mount.disk.lastChange
         } failure: {
-            file.forgetPending(through: mount.disk.lastChange)
+            file.discardPending(through: mount.disk.lastChange)
         } finish: { through in
             file.makeDurable(through: through)
         }
@@ -81,7 +81,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
     func close() async {
         guard !isClosed else { return }
         isClosed = true
-        if mount.life.isOver { await neverReturn() }
+        if mount.life.hasEnded { await neverReturn() }
         mount.disk.closed(number)
     }
 
@@ -123,7 +123,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         require(access == .stored, "only a stored log file takes stores")
         require(offset >= 0 && offset <= byteCount - bytes.count, "a store stays inside the log file")
         require(!isClosed, "a store goes to an open log file")
-        guard !mount.life.isOver, !bytes.isEmpty else { return }
+        guard !mount.life.hasEnded, !bytes.isEmpty else { return }
         let fate: SimulatedDisk.Fate = mount.disk.begin("store", path)
         file.write([UInt8](bytes), at: offset, sequence: mount.disk.nextChange())
         // A store is a memory copy and cannot fail, but the power can.
@@ -135,7 +135,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         _ = try await mount.perform("syncLog", path) { () throws(DiskError) in
             mount.disk.lastChange
         } failure: {
-            file.forgetPending(through: mount.disk.lastChange)
+            file.discardPending(through: mount.disk.lastChange)
         } finish: { through in
             file.makeDurable(through: through)
         }
@@ -191,7 +191,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
     func close() async {
         guard !isClosed else { return }
         isClosed = true
-        if mount.life.isOver { await neverReturn() }
+        if mount.life.hasEnded { await neverReturn() }
         mount.disk.closed(number)
     }
 

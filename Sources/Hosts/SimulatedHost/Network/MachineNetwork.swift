@@ -5,11 +5,11 @@ import Primitives
 ///
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MachineNetwork: Network, @unchecked Sendable {
-    private let port: MachinePort
-    private let life: ProcessLife
+    private let port: MachineInterface
+    private let life: ProcessLifetime
     private unowned let world: SimulatedWorld
 
-    init(port: MachinePort, life: ProcessLife, world: SimulatedWorld) {
+    init(port: MachineInterface, life: ProcessLifetime, world: SimulatedWorld) {
         self.port = port
         self.life = life
         self.world = world
@@ -19,11 +19,11 @@ final class MachineNetwork: Network, @unchecked Sendable {
         at address: SocketAddress, on loops: [any Loop], security: (any TransportSecurity)?,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Listener {
-        if life.isOver { await neverReturn() }
+        if life.hasEnded { await neverReturn() }
         if security != nil { throw .insecure(.unavailable) }
         require(!loops.isEmpty, "a listener spreads connections over at least one loop")
-        let isOwn: Bool = address.host == port.host || MachinePort.isAny(address.host)
-        guard isOwn || MachinePort.isLoopback(address.host) else {
+        let isOwn: Bool = address.host == port.host || MachineInterface.isAny(address.host)
+        guard isOwn || MachineInterface.isLoopback(address.host) else {
             throw .failed(code: 99, reason: "Cannot assign requested address")
         }
         let isTaken: Bool = port.listeners.contains { $0.occupies(address) }
@@ -39,7 +39,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
         to address: SocketAddress, on loop: any Loop, security: (any TransportSecurity)?, timeout: Duration,
         makeHandler: @escaping @Sendable () -> any ConnectionHandler
     ) async throws(NetworkError) -> any Connection {
-        if life.isOver { await neverReturn() }
+        if life.hasEnded { await neverReturn() }
         if security != nil { throw .insecure(.unavailable) }
         guard let clientLane = (loop as? SimulatedLoop)?.lane else { throw .closed }
         let network: SimulatedNetwork = world.network
@@ -48,7 +48,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
         let there: UInt64 = network.latencyNanoseconds(from: port.number, to: target.number)
         let back: UInt64 = network.latencyNanoseconds(from: target.number, to: port.number)
         guard isReachable(target), there &+ back <= limit else { throw await timeOut(address, limit) }
-        await world.pause(nanoseconds: there, on: life.clockLane)
+        await world.sleep(nanoseconds: there, on: life.clockLane)
 
         // The peer's state may have changed while the request was in flight.
         guard let reached = network.port(of: address.host, from: port), isReachable(reached) else {
@@ -58,12 +58,12 @@ final class MachineNetwork: Network, @unchecked Sendable {
             $0.address.port == address.port && $0.accepts(address.host)
         }
         guard reached.state == .running, let listener else {
-            await world.pause(nanoseconds: back, on: life.clockLane)
+            await world.sleep(nanoseconds: back, on: life.clockLane)
             world.record("refused \(address)")
             throw .refused(address)
         }
         let client = accept(by: listener, at: reached, address, on: loop, clientLane)
-        await world.pause(nanoseconds: back, on: life.clockLane)
+        await world.sleep(nanoseconds: back, on: life.clockLane)
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             world.enqueue(
                 .closure {
@@ -75,8 +75,8 @@ final class MachineNetwork: Network, @unchecked Sendable {
     }
 
     func resolve(_ host: String, port wanted: UInt16) async throws(NetworkError) -> [SocketAddress] {
-        if life.isOver { await neverReturn() }
-        await world.pause(nanoseconds: 100_000, on: life.clockLane)
+        if life.hasEnded { await neverReturn() }
+        await world.sleep(nanoseconds: 100_000, on: life.clockLane)
         if host == "localhost" { return [.loopback(port: wanted)] }
         if let named = world.network.port(named: host) { return [SocketAddress(host: named.host, port: wanted)] }
         let parts: [UInt8] = host.split(separator: ".", omittingEmptySubsequences: false).compactMap { UInt8($0) }
@@ -88,12 +88,12 @@ final class MachineNetwork: Network, @unchecked Sendable {
 
     /// Creates both ends of a connection, opens the server end, and returns the client end.
     private func accept(
-        by listener: SimulatedListener, at reached: MachinePort, _ address: SocketAddress, on loop: any Loop,
+        by listener: SimulatedListener, at reached: MachineInterface, _ address: SocketAddress, on loop: any Loop,
         _ clientLane: Lane
     ) -> SimulatedConnection {
         let serverLoop: any Loop = listener.nextLoop()
         let serverLane: Lane = (serverLoop as? SimulatedLoop)?.lane ?? clientLane
-        let isLocal: Bool = reached.number == port.number && MachinePort.isLoopback(address.host)
+        let isLocal: Bool = reached.number == port.number && MachineInterface.isLoopback(address.host)
         let clientAddress = SocketAddress(host: isLocal ? address.host : port.host, port: port.freePort())
         let client = SimulatedConnection(
             world: world, loop: loop, lane: clientLane, localAddress: clientAddress, remoteAddress: address,
@@ -110,13 +110,13 @@ final class MachineNetwork: Network, @unchecked Sendable {
         return client
     }
 
-    private func isReachable(_ target: MachinePort) -> Bool {
+    private func isReachable(_ target: MachineInterface) -> Bool {
         target.state != .off && !world.network.isCut(from: port.number, to: target.number)
             && !world.network.isCut(from: target.number, to: port.number)
     }
 
     private func timeOut(_ address: SocketAddress, _ nanoseconds: UInt64) async -> NetworkError {
-        await world.pause(nanoseconds: nanoseconds, on: life.clockLane)
+        await world.sleep(nanoseconds: nanoseconds, on: life.clockLane)
         return .timedOut(address)
     }
 }

@@ -20,7 +20,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var handler: (any ConnectionHandler)?
     private var hasEnded = false
     private var isClosing = false
-    private var isSendingOver = false
+    private var isOutputClosed = false
     private var hasSentEnd = false
     private var isLeaving = false
     /// Whether this end's process is gone, so that incoming data gets no response.
@@ -40,8 +40,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var unconsumed: [UInt8] = []
     private var isPaused = false
     private var isReading = false
-    private var hasOtherSideEnded = false
-    private var isToldOfEnd = false
+    private var hasPeerEnded = false
+    private var hasReportedInputEnd = false
 
     init(
         world: SimulatedWorld, loop: any Loop, lane: Lane, localAddress: SocketAddress, remoteAddress: SocketAddress,
@@ -66,14 +66,14 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// As in `SystemConnection`, output produced during a read is sent after that read.
     func send(_ bytes: inout ByteWriter) {
         defer { bytes.removeAll() }
-        guard !hasEnded, !isClosing, !isSendingOver, !bytes.isEmpty else { return }
+        guard !hasEnded, !isClosing, !isOutputClosed, !bytes.isEmpty else { return }
         bytes.withUnsafeBytes { unsent.append(contentsOf: $0) }
         if !isReading { pump() }
     }
 
     func endSending() {
         guard !isClosing, !hasEnded else { return }
-        isSendingOver = true
+        isOutputClosed = true
         pump()
     }
 
@@ -121,21 +121,21 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             let piece: [UInt8] = takeUnsent(count)
             windowUsedByteCount += count
             deliver(to: peer) { [self] in
-                if $0.hasEnded { $0.refuse(self) } else { $0.arrive(piece) }
+                if $0.hasEnded { $0.sendReset(self) } else { $0.arrive(piece) }
             }
         }
         guard queuedByteCount == 0 else {
             hadUnsent = true
-            if isToldOfEnd, peer.hasEnded { peer.refuse(self) }
+            if hasReportedInputEnd, peer.hasEnded { peer.sendReset(self) }
             return
         }
         if hadUnsent {
             hadUnsent = false
             world.enqueue(.closure { [self] in if !hasEnded { handler?.drained() } }, on: lane)
         }
-        if isClosing || isSendingOver, !hasSentEnd {
+        if isClosing || isOutputClosed, !hasSentEnd {
             hasSentEnd = true
-            deliver(to: peer) { $0.otherSideEnded() }
+            deliver(to: peer) { $0.peerEnded() }
         }
         if isClosing, !isLeaving {
             isLeaving = true
@@ -162,13 +162,13 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     func reset() {
         world.record("reset \(localAddress) \(remoteAddress)")
         let other: SimulatedConnection? = peer
-        breakHere(afterNanoseconds: 0)
-        other?.breakHere(afterNanoseconds: 0)
+        resetLocalEnd(afterNanoseconds: 0)
+        other?.resetLocalEnd(afterNanoseconds: 0)
     }
 
     /// Resets this end after the network latency.
     func resetLater() {
-        breakHere(afterNanoseconds: world.network.latencyNanoseconds(from: remoteMachine, to: localMachine))
+        resetLocalEnd(afterNanoseconds: world.network.latencyNanoseconds(from: remoteMachine, to: localMachine))
     }
 
     /// Closes this end without notifying the peer, because its process is gone.
@@ -193,8 +193,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     /// Sends a reset to the other end, after all data sent earlier.
-    private func refuse(_ sender: SimulatedConnection) {
-        if !hasVanished { deliver(to: sender) { $0.breakHere(afterNanoseconds: 0) } }
+    private func sendReset(_ sender: SimulatedConnection) {
+        if !hasVanished { deliver(to: sender) { $0.resetLocalEnd(afterNanoseconds: 0) } }
     }
 
     private func arrive(_ piece: [UInt8]) {
@@ -203,8 +203,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         read()
     }
 
-    private func otherSideEnded() {
-        hasOtherSideEnded = true
+    private func peerEnded() {
+        hasPeerEnded = true
         read()
     }
 
@@ -218,7 +218,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         var hasHandedOver = false
         if showsAgain, arrived.isEmpty, !unconsumed.isEmpty, !isPaused, !isClosing {
             hasHandedOver = true
-            show()
+            deliverToHandler()
         }
         while !arrived.isEmpty, !isPaused || isClosing, !hasEnded {
             let piece: [UInt8] = arrived.removeFirst()
@@ -226,24 +226,24 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             if isClosing { continue }  // discard input while closing
             unconsumed.append(contentsOf: piece)
             hasHandedOver = true
-            show()
+            deliverToHandler()
         }
-        let looksAgain: Bool = showsAgain && isToldOfEnd && !isPaused
+        let looksAgain: Bool = showsAgain && hasReportedInputEnd && !isPaused
         if hasHandedOver || looksAgain, !hasEnded, !isClosing { handler?.receiveCompleted() }
         isReading = false
         if queuedByteCount > 0 || isClosing { pump() }
         if readByteCount > 0 { acknowledge(readByteCount) }
         // Notify a paused owner immediately, because it may be waiting for a queue that never drains.
-        guard hasOtherSideEnded, !isToldOfEnd, arrived.isEmpty || isPaused, !hasEnded else { return }
-        isToldOfEnd = true
+        guard hasPeerEnded, !hasReportedInputEnd, arrived.isEmpty || isPaused, !hasEnded else { return }
+        hasReportedInputEnd = true
         let staysOpen: Bool = isClosing ? peer?.hasEnded == false : handler?.inputEnded() ?? false
         guard !staysOpen else { return }
         // A peer that has only half-closed is still reading.
-        if let peer, peer.isSendingOver, !hasSentEnd { deliver(to: peer) { $0.otherSideEnded() } }
+        if let peer, peer.isOutputClosed, !hasSentEnd { deliver(to: peer) { $0.peerEnded() } }
         end(nil)
     }
 
-    private func show() {
+    private func deliverToHandler() {
         let used: Int = unconsumed.withUnsafeBytes { handler?.received($0) ?? $0.count }
         require(used >= 0 && used <= unconsumed.count, "a handler uses no more than it was shown")
         unconsumed.removeFirst(used)
@@ -259,7 +259,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    private func breakHere(afterNanoseconds delay: UInt64) {
+    private func resetLocalEnd(afterNanoseconds delay: UInt64) {
         _ = world.schedule(afterNanoseconds: delay, on: lane) { [self] in
             end(.failed(code: SystemErrorNumber.connectionReset, reason: "Connection reset by peer"))
         }
@@ -271,7 +271,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         world.record("end \(localAddress) \(remoteAddress)")
         let owner: (any ConnectionHandler)? = handler
         // The peer has already seen the half-close. Now it learns that this end has stopped reading too.
-        if isSendingOver, let peer { refuse(peer) }
+        if isOutputClosed, let peer { sendReset(peer) }
         handler = nil
         unsent = []
         unsentStart = 0

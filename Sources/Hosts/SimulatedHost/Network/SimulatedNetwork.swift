@@ -25,13 +25,13 @@ package final class SimulatedNetwork: @unchecked Sendable {
     package var defaultLink = LinkBehavior()
 
     var generator: SeededGenerator
-    private var ports: [MachinePort] = []
+    private var ports: [MachineInterface] = []
     private var links: [Direction: LinkBehavior] = [:]
     private var cuts: Set<Direction> = []
     /// Both ends of all open connections, in creation order.
     private var connections: [SimulatedConnection] = []
     /// Connection ends whose peer lost power. They are reset when that machine restarts.
-    private var widows: [(machine: Int, end: SimulatedConnection)] = []
+    private var orphanedEnds: [(machine: Int, end: SimulatedConnection)] = []
 
     private struct Direction: Hashable {
         let source: Int
@@ -94,7 +94,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     // MARK: Interface for other parts of the world
 
-    func attach(_ port: MachinePort) {
+    func attach(_ port: MachineInterface) {
         if port.number <= ports.count {
             ports[port.number - 1] = port
         } else {
@@ -103,12 +103,12 @@ package final class SimulatedNetwork: @unchecked Sendable {
     }
 
     /// Returns the machine that has an address, as seen from `origin`.
-    func port(of host: [UInt8], from origin: MachinePort) -> MachinePort? {
+    func port(of host: [UInt8], from origin: MachineInterface) -> MachineInterface? {
         if let port = ports.first(where: { $0.host == host }) { return port }
-        return MachinePort.isLoopback(host) || MachinePort.isAny(host) ? ports[origin.number - 1] : nil
+        return MachineInterface.isLoopback(host) || MachineInterface.isAny(host) ? ports[origin.number - 1] : nil
     }
 
-    func port(named name: String) -> MachinePort? {
+    func port(named name: String) -> MachineInterface? {
         ports.first { $0.name == name }
     }
 
@@ -134,7 +134,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     func remove(_ connection: SimulatedConnection) {
         connections.removeAll { $0 === connection }
-        widows.removeAll { $0.end === connection }
+        orphanedEnds.removeAll { $0.end === connection }
     }
 
     /// Closes all connections of a process that has ended. The peers get a reset unless `silently` is set.
@@ -145,19 +145,19 @@ package final class SimulatedNetwork: @unchecked Sendable {
             let other: SimulatedConnection? = connection.peer
             connection.vanish()
             guard let other, other.localMachine != machine else { continue }
-            if silently { widows.append((machine, other)) } else { other.resetLater() }
+            if silently { orphanedEnds.append((machine, other)) } else { other.resetLater() }
         }
     }
 
     /// Resets the connections that the restarted machine's previous process left open.
     func processStarted(on machine: Int) {
-        for widow in widows where widow.machine == machine { widow.end.resetLater() }
-        widows.removeAll { $0.machine == machine }
+        for widow in orphanedEnds where widow.machine == machine { widow.end.resetLater() }
+        orphanedEnds.removeAll { $0.machine == machine }
     }
 }
 
 /// The network interface of one process on a machine: its address and its listeners.
-final class MachinePort {
+final class MachineInterface {
     enum State {
         case running, killed, off
     }
@@ -199,11 +199,11 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     let address: SocketAddress
     let makeHandler: @Sendable (any Loop) -> any ConnectionHandler
     private let loops: [any Loop]
-    private let port: MachinePort
+    private let port: MachineInterface
     private var accepted = 0
 
     init(
-        address: SocketAddress, loops: [any Loop], port: MachinePort,
+        address: SocketAddress, loops: [any Loop], port: MachineInterface,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) {
         self.address = address
@@ -225,12 +225,12 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     /// Whether this listener conflicts with another one at `other`.
     func occupies(_ other: SocketAddress) -> Bool {
         address.port == other.port
-            && (address.host == other.host || MachinePort.isAny(address.host) || MachinePort.isAny(other.host))
+            && (address.host == other.host || MachineInterface.isAny(address.host) || MachineInterface.isAny(other.host))
     }
 
     /// Whether this listener accepts connections to `host`.
     func accepts(_ host: [UInt8]) -> Bool {
-        MachinePort.isAny(address.host) || address.host == host
-            || (MachinePort.isLoopback(host) && MachinePort.isLoopback(address.host))
+        MachineInterface.isAny(address.host) || address.host == host
+            || (MachineInterface.isLoopback(host) && MachineInterface.isLoopback(address.host))
     }
 }

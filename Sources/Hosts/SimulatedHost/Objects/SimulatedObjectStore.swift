@@ -4,7 +4,7 @@ import Environment
 struct SimulatedObjectService: ObjectService {
     let objects: SimulatedObjects
     let machine: String
-    let life: ProcessLife
+    let life: ProcessLifetime
     let time: SimulatedTime
 
     func open(bucket: String, settings: [String: String]) async throws(ObjectStoreError) -> any ObjectStore {
@@ -72,7 +72,7 @@ struct SimulatedObjectStore: ObjectStore {
 
     private func wait(_ duration: Duration) async throws(ObjectStoreError) {
         do { try await service.time.sleep(for: duration) } catch { throw .cancelled }
-        if service.life.isOver { await neverReturn() }
+        if service.life.hasEnded { await neverReturn() }
     }
 }
 

@@ -80,7 +80,7 @@ final class SimulatedTimer: LoopTimer, @unchecked Sendable {
         self.job = job
     }
 
-    var isWanted: Bool { job != nil && !lane.isDead }
+    var isActive: Bool { job != nil && !lane.isDead }
 
     func cancel() {
         job = nil

@@ -7,11 +7,11 @@ import Primitives
 /// and nothing that it does has an effect.
 ///
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
-final class ProcessLife: @unchecked Sendable {
+final class ProcessLifetime: @unchecked Sendable {
     let loopLanes: [Lane]
     let diskLane: Lane
     let clockLane: Lane
-    private(set) var isOver = false
+    private(set) var hasEnded = false
 
     init(loopCount: Int, world: SimulatedWorld) {
         self.loopLanes = (0..<loopCount).map { _ in world.makeLane() }
@@ -22,7 +22,7 @@ final class ProcessLife: @unchecked Sendable {
     var lanes: [Lane] { loopLanes + [diskLane, clockLane] }
 
     func end(in world: SimulatedWorld) {
-        isOver = true
+        hasEnded = true
         world.drop(lanes)
     }
 }
@@ -52,7 +52,7 @@ package final class SimulatedMachine: @unchecked Sendable {
     let hostAddress: [UInt8]
     private unowned let world: SimulatedWorld
     private let loopCount: Int
-    private var life: ProcessLife
+    private var life: ProcessLifetime
 
     init(world: SimulatedWorld, number: Int, name: String, loopCount: Int, host: [UInt8]) {
         require(loopCount > 0, "a machine has at least one loop")
@@ -61,16 +61,16 @@ package final class SimulatedMachine: @unchecked Sendable {
         self.name = name
         self.loopCount = loopCount
         self.hostAddress = host
-        let life = ProcessLife(loopCount: loopCount, world: world)
+        let life = ProcessLifetime(loopCount: loopCount, world: world)
         self.life = life
         let disk = SimulatedDisk(world: world, generator: world.makeGenerator())
         self.disk = disk
         let time = SimulatedTime(world: world, lane: life.clockLane)
         self.time = time
-        let port = MachinePort(number: number, name: name, host: host)
+        let port = MachineInterface(number: number, name: name, host: host)
         world.network.attach(port)
         self.host = SimulatedMachine.makeHost(world: world, life: life, disk: disk, time: time, port: port)
-        disk.stopMachine = { [weak self] in self?.stopByDisk() }
+        disk.stopMachine = { [weak self] in self?.crashFromDiskFault() }
     }
 
     /// Returns the machine's address with a port.
@@ -119,10 +119,10 @@ package final class SimulatedMachine: @unchecked Sendable {
     package func restart() -> Host {
         if state == .running { kill() }
         world.record("restart \(name)")
-        let next = ProcessLife(loopCount: loopCount, world: world)
+        let next = ProcessLifetime(loopCount: loopCount, world: world)
         life = next
         time.move(to: next.clockLane)
-        let port = MachinePort(number: number, name: name, host: hostAddress)
+        let port = MachineInterface(number: number, name: name, host: hostAddress)
         world.network.attach(port)
         world.network.processStarted(on: number)
         host = SimulatedMachine.makeHost(world: world, life: next, disk: disk, time: time, port: port)
@@ -130,7 +130,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         return host
     }
 
-    private func stopByDisk() {
+    private func crashFromDiskFault() {
         world.crashedMachineNames.append(name)
         crash()
     }
@@ -142,7 +142,7 @@ package final class SimulatedMachine: @unchecked Sendable {
     }
 
     private static func makeHost(
-        world: SimulatedWorld, life: ProcessLife, disk: SimulatedDisk, time: SimulatedTime, port: MachinePort
+        world: SimulatedWorld, life: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, port: MachineInterface
     ) -> Host {
         var loops: [any Loop] = []
         for (index, lane) in life.loopLanes.enumerated() {

@@ -165,14 +165,14 @@ package final class SimulatedWorld: @unchecked Sendable {
         nowNanoseconds = max(nowNanoseconds, due)
         while let timer = timers.first, timer.dueNanoseconds <= nowNanoseconds {
             _ = timers.removeFirst()
-            if timer.isWanted { enqueue(.closure { timer.fire() }, on: timer.lane) }
+            if timer.isActive { enqueue(.closure { timer.fire() }, on: timer.lane) }
         }
     }
 
     /// The due time of the first timer that is still active.
     private var nextDueNanoseconds: UInt64? {
         while let timer = timers.first {
-            if timer.isWanted { return timer.dueNanoseconds }
+            if timer.isActive { return timer.dueNanoseconds }
             _ = timers.removeFirst()
         }
         return nil
@@ -226,7 +226,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     }
 
     /// Sleeps in virtual time on `lane`. Never returns if the lane dies first.
-    func pause(nanoseconds: UInt64, on lane: Lane) async {
+    func sleep(nanoseconds: UInt64, on lane: Lane) async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             _ = schedule(afterNanoseconds: nanoseconds, on: lane) { continuation.resume() }
         }

@@ -35,7 +35,7 @@ final class Descriptor: Sendable {
         if after == 1 { closeOnce() }
     }
 
-    var isGivenUp: Bool { state.load(ordering: .relaxed) & 1 != 0 }
+    var isCloseRequested: Bool { state.load(ordering: .relaxed) & 1 != 0 }
 
     private func closeOnce() {
         let exchange = state.compareExchange(expected: 1, desired: 3, ordering: .acquiringAndReleasing)

@@ -12,14 +12,14 @@ import Synchronization
 final class DurableLogFile: LogFile, @unchecked Sendable {
     static let pageByteCount = 4_096
     /// A larger staging buffer is freed after the write.
-    private static let keptByteCount = 1 << 20
+    private static let retainedByteCount = 1 << 20
 
     let byteCount: Int
     private let path: String
     private let descriptor: Descriptor
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
     /// A single thread, so that a write started on completion of another needs no wakeup.
-    private let writer: BlockingThreads
+    private let writer: BlockingThreadPool
     private let isWriting = Atomic<Bool>(false)
     private var write: (bytes: UnsafeRawBufferPointer, offset: Int, observer: any DurableWriteObserver)?
     /// Nil if the file system rejects direct writes.
@@ -27,7 +27,7 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
     /// A buffer aligned for direct I/O.
     private var staging: UnsafeMutableRawBufferPointer
 
-    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads, writer: BlockingThreads) {
+    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreadPool, writer: BlockingThreadPool) {
         self.path = path
         self.descriptor = descriptor
         self.byteCount = byteCount
@@ -55,7 +55,7 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
     func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver) {
         require(!isWriting.exchange(true, ordering: .acquiring), "a log file takes one durable write at a time")
         write = (bytes, offset, observer)
-        writer.submit { self.carryOutWrite() }
+        writer.submit { self.performWrite() }
     }
 
     func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8] {
@@ -66,7 +66,7 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
         await threads.run { [self] in descriptor.close() }
     }
 
-    private func carryOutWrite() {
+    private func performWrite() {
         guard let (bytes, offset, observer) = write.take() else { return }
         var failure: DiskError?
         do throws(DiskError) { try put(bytes, at: offset) } catch { failure = error }
@@ -87,7 +87,7 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
         }
         staging.copyMemory(from: bytes)
         let source = UnsafeRawBufferPointer(rebasing: staging[..<bytes.count])
-        defer { giveBackExcess() }
+        defer { shrinkStagingBuffer() }
         if let file = direct {
             do throws(DiskError) {
                 return try writeFully(file.number, source, at: offset, path: path)
@@ -101,8 +101,8 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
         if retrying({ fdatasync(descriptor.number) }) != 0 { throw .last(path) }
     }
 
-    private func giveBackExcess() {
-        guard staging.count > DurableLogFile.keptByteCount else { return }
+    private func shrinkStagingBuffer() {
+        guard staging.count > DurableLogFile.retainedByteCount else { return }
         staging.deallocate()
         staging = DurableLogFile.allocate(64 * 1_024)
     }

@@ -5,13 +5,13 @@ import Synchronization
 
 /// The operating system's file system, accessed with POSIX calls on a thread pool.
 final class SystemDisk: Disk {
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
     /// A dedicated thread for durable log writes, so that they do not queue behind other calls.
-    let logThread = BlockingThreads(limit: 1)
+    let logThread = BlockingThreadPool(limit: 1)
     /// The descriptors of locked directories. Closing one releases its lock.
     private let locks = Mutex<[(path: String, descriptor: Int32)]>([])
 
-    init(threads: BlockingThreads) {
+    init(threads: BlockingThreadPool) {
         self.threads = threads
     }
 
@@ -90,7 +90,7 @@ final class SystemDisk: Disk {
     }
 
     func open(_ path: String, _ mode: DiskOpenMode) async throws(DiskError) -> any DiskFile {
-        let threads: BlockingThreads = self.threads
+        let threads: BlockingThreadPool = self.threads
         return try await threads.run { () throws(DiskError) in
             let flags: Int32
             switch mode {
@@ -107,19 +107,19 @@ final class SystemDisk: Disk {
             if try kindOfEntry(path) == .directory { throw .system(EISDIR, path) }
             let byteCount: Int = try sizeOfFile(number, path: path)
             if case .readFromMedium = mode {
-                return MediumFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
+                return DirectReadFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
             }
             return SystemFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
         }
     }
 
     func openLog(_ path: String, byteCount: Int, access: LogAccess) async throws(DiskError) -> any LogFile {
-        let threads: BlockingThreads = self.threads
+        let threads: BlockingThreadPool = self.threads
         return try await threads.run { () throws(DiskError) -> any LogFile in
             let descriptor: Descriptor = try prepareLog(path, byteCount: byteCount, access: access)
             switch access {
             case .stored:
-                return try StoredLogFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
+                return try MappedLogFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
             case .durable:
                 return DurableLogFile(
                     path: path, descriptor: descriptor, byteCount: byteCount, threads: threads, writer: self.logThread)

@@ -7,16 +7,16 @@ import Synchronization
 final class SystemFile: DiskFile {
     private let path: String
     private let descriptor: Descriptor
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
     private let size: Atomic<Int>
     /// The offset up to which writeback of sequential writes has been started.
-    private let begun = Atomic<Int>(0)
+    private let writebackOffset = Atomic<Int>(0)
 
     /// The limit on dirty data before writeback starts. A gigabyte file that is synced only at the end would delay
     /// every other sync.
-    private static let unwrittenLimit: Int = 4 << 20
+    private static let dirtyByteLimit: Int = 4 << 20
 
-    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads) {
+    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreadPool) {
         self.path = path
         self.descriptor = descriptor
         self.size = Atomic(byteCount)
@@ -58,10 +58,10 @@ final class SystemFile: DiskFile {
 
     /// Starts writeback once enough dirty data has accumulated, and waits for the previous chunk.
     private func writeBack(_ number: Int32, upTo end: Int) throws(DiskError) {
-        let start: Int = begun.load(ordering: .acquiring)
-        let limit: Int = SystemFile.unwrittenLimit
+        let start: Int = writebackOffset.load(ordering: .acquiring)
+        let limit: Int = SystemFile.dirtyByteLimit
         guard end - start >= limit else { return }
-        begun.store(end, ordering: .releasing)
+        writebackOffset.store(end, ordering: .releasing)
         var status: Int32 = martlet_write_back(number, off_t(start), off_t(end - start), 0)
         if status == 0, start >= limit {
             status = martlet_write_back(number, off_t(start - limit), off_t(limit), 1)

@@ -4,7 +4,7 @@ import Glibc
 /// Temporary directories.
 package enum TemporaryDirectory {
     /// Creates an empty directory that only this user can access, in `TMPDIR` or `/tmp`, and returns its path.
-    package static func make() throws(DiskError) -> String {
+    package static func create() throws(DiskError) -> String {
         let named: String = getenv("TMPDIR").map { String(cString: $0) } ?? ""
         let parent: String = named.isEmpty ? "/tmp" : named
         var template: [CChar] = Array("\(parent)/martlet-XXXXXX".utf8CString)

@@ -4,7 +4,7 @@ import Synchronization
 
 /// The FIFO job queue of a loop. It runs jobs in time slices (turns) and polls the sockets between them.
 ///
-///     jobs ─▶ a turn: jobs for a while ─▶ LoopBell ─▶ sockets, timers ─▶ the next turn
+///     jobs ─▶ a turn: jobs for a while ─▶ LoopWakeup ─▶ sockets, timers ─▶ the next turn
 ///
 /// An event loop runs all its jobs before it polls its sockets, and long work that yields is immediately queued again.
 /// Without turns, one long read or compaction would block all clients of a shard until it finished.
@@ -20,60 +20,60 @@ final class LoopQueue: @unchecked Sendable {
     private struct Arrived {
         var jobs: [Job] = []
         /// Whether a turn is scheduled that will run them.
-        var isExpected = false
+        var isScheduled = false
     }
 
     /// The bounds on the length of a turn. A job that takes longer is not interrupted.
-    private static let turnNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
+    private static let timeSliceNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
     /// How long after the last read from any connection the loop expects more input.
-    private static let alertNanoseconds: UInt64 = 100_000_000
+    private static let clientActivityNanoseconds: UInt64 = 100_000_000
 
     private let eventLoop: any EventLoop
-    private let bell: LoopBell
-    private let watch: StallWatch
+    private let wakeup: LoopWakeup
+    private let watch: StallDetector
     private let arrived = Mutex(Arrived())
-    private var taken: [Job] = []
+    private var dequeued: [Job] = []
     private var next = 0
     /// When a connection last delivered input, by the coarse clock.
     var lastReadNanoseconds: UInt64 = 0
 
-    init(eventLoop: any EventLoop, watch: StallWatch) {
+    init(eventLoop: any EventLoop, watch: StallDetector) {
         self.eventLoop = eventLoop
         self.watch = watch
-        self.bell = LoopBell(eventLoop: eventLoop)
+        self.wakeup = LoopWakeup(eventLoop: eventLoop)
     }
 
     func add(_ job: Job) {
         let isIdle: Bool = arrived.withLock { arrived in
             arrived.jobs.append(job)
-            defer { arrived.isExpected = true }
-            return !arrived.isExpected
+            defer { arrived.isScheduled = true }
+            return !arrived.isScheduled
         }
-        if isIdle { eventLoop.execute { self.runTurn() } }
+        if isIdle { eventLoop.execute { self.runTimeSlice() } }
     }
 
     /// Runs one turn. While clients are active, it lasts as long as the preceding socket handling. Under light load
     /// turns are short and requests barely wait; under heavy load jobs get half of the time.
     ///
     /// - Parameter paused: when the previous turn ended with jobs left.
-    private func runTurn(after paused: UInt64? = nil) {
+    private func runTimeSlice(after paused: UInt64? = nil) {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds
-        let bounds: ClosedRange<UInt64> = LoopQueue.turnNanoseconds
-        let isAlert: Bool = began &- lastReadNanoseconds < LoopQueue.alertNanoseconds
+        let bounds: ClosedRange<UInt64> = LoopQueue.timeSliceNanoseconds
+        let isAlert: Bool = began &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
         let share: UInt64 = isAlert ? began &- (paused ?? began) : .max
         let end: UInt64 = began &+ min(max(share, bounds.lowerBound), bounds.upperBound)
         let latest: UInt64 = began &+ bounds.upperBound
         while hasMore() {
             // Jobs that arrived together, such as those for the requests of one read, run together unless that takes
             // too long.
-            if began >= (next == 0 ? end : latest) { return bell.ring { [began] in self.runTurn(after: began) } }
+            if began >= (next == 0 ? end : latest) { return wakeup.runAfterPoll { [began] in self.runTimeSlice(after: began) } }
             var job = Job.done
-            swap(&job, &taken[next])
+            swap(&job, &dequeued[next])
             next += 1
             let name: StaticString = run(job)
             let now: UInt64 = time.monotonicNanoseconds
-            watch.look(name, now &- began)
+            watch.check(name, now &- began)
             began = now
         }
     }
@@ -81,13 +81,13 @@ final class LoopQueue: @unchecked Sendable {
     /// Dequeues newly arrived jobs once all earlier ones have run. Returns false if there are none; the next job then
     /// starts a turn.
     private func hasMore() -> Bool {
-        if next < taken.count { return true }
-        taken.removeAll(keepingCapacity: taken.capacity <= 4_096)
+        if next < dequeued.count { return true }
+        dequeued.removeAll(keepingCapacity: dequeued.capacity <= 4_096)
         next = 0
         return arrived.withLock { arrived in
-            swap(&arrived.jobs, &taken)
-            arrived.isExpected = !taken.isEmpty
-            return arrived.isExpected
+            swap(&arrived.jobs, &dequeued)
+            arrived.isScheduled = !dequeued.isEmpty
+            return arrived.isScheduled
         }
     }
 

@@ -12,7 +12,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         let owner: LoopTimers
         var job: (@Sendable () -> Void)?
         /// The index in the heap, or negative after removal.
-        var place = -1
+        var heapIndex = -1
 
         init(_ owner: LoopTimers, _ job: @escaping @Sendable () -> Void) {
             self.owner = owner
@@ -21,7 +21,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
 
         func cancel() {
             // Release the job outside the lock, because releasing its captures may cancel other timers.
-            if owner.state.withLock({ $0.remove(at: place) }) != nil { job = nil }
+            if owner.state.withLock({ $0.remove(at: heapIndex) }) != nil { job = nil }
         }
     }
 
@@ -39,28 +39,28 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
 
         mutating func add(_ timer: Timer, due: NIODeadline) {
             addedCount += 1
-            timer.place = heap.count
+            timer.heapIndex = heap.count
             heap.append(Entry(order: (due, addedCount), timer: timer))
-            settle(heap.count - 1)
+            restoreHeapOrder(heap.count - 1)
         }
 
         mutating func remove(at place: Int) -> Timer? {
             guard heap.indices.contains(place) else { return nil }
             exchange(place, heap.count - 1)
             let timer: Timer = heap.removeLast().timer
-            timer.place = -1
-            if place < heap.count { settle(place) }
+            timer.heapIndex = -1
+            if place < heap.count { restoreHeapOrder(place) }
             return timer
         }
 
         /// Records and returns the time of an additional callback, or nil if a pending one is early enough.
-        mutating func takeMissingCall() -> NIODeadline? {
+        mutating func claimCallbackDeadline() -> NIODeadline? {
             guard !heap.isEmpty, heap[0].order.due < calls.last ?? .distantFuture else { return nil }
             calls.append(heap[0].order.due)
             return calls.last
         }
 
-        private mutating func settle(_ start: Int) {
+        private mutating func restoreHeapOrder(_ start: Int) {
             var place: Int = start
             while place > 0, heap[place].order < heap[(place - 1) / 2].order {
                 exchange(place, (place - 1) / 2)
@@ -78,16 +78,16 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         private mutating func exchange(_ one: Int, _ other: Int) {
             guard one != other else { return }
             heap.swapAt(one, other)
-            heap[one].timer.place = one
-            heap[other].timer.place = other
+            heap[one].timer.heapIndex = one
+            heap[other].timer.heapIndex = other
         }
     }
 
     private let eventLoop: any EventLoop
-    private let watch: StallWatch
+    private let watch: StallDetector
     private let state = Mutex(State())
 
-    init(eventLoop: any EventLoop, watch: StallWatch) {
+    init(eventLoop: any EventLoop, watch: StallDetector) {
         self.eventLoop = eventLoop
         self.watch = watch
     }
@@ -95,15 +95,15 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
     /// May be called from any thread.
     func add(after delay: TimeAmount, _ job: @escaping @Sendable () -> Void) -> any LoopTimer {
         let (timer, due): (Timer, NIODeadline) = (Timer(self, job), .now() + delay)
-        askForCall(
+        scheduleCallback(
             at: state.withLock { state in
                 state.add(timer, due: due)
-                return state.takeMissingCall()
+                return state.claimCallbackDeadline()
             })
         return timer
     }
 
-    private func askForCall(at due: NIODeadline?) {
+    private func scheduleCallback(at due: NIODeadline?) {
         guard let due, (try? eventLoop.scheduleCallback(at: due, handler: self)) == nil else { return }
         didCancelScheduledCallback(eventLoop: eventLoop)
     }
@@ -113,12 +113,12 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         while let timer = takeFirst(dueAt: now) {
             let began: UInt64 = SystemTime.coarseNanoseconds
             timer.job.take()?()
-            watch.look("timer", SystemTime.coarseNanoseconds &- began)
+            watch.check("timer", SystemTime.coarseNanoseconds &- began)
         }
-        askForCall(
+        scheduleCallback(
             at: state.withLock { state in
                 state.calls.removeAll { $0 <= now }
-                return state.takeMissingCall()
+                return state.claimCallbackDeadline()
             })
     }
 

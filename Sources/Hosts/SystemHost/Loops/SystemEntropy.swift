@@ -4,13 +4,13 @@ import Synchronization
 
 /// System randomness, fetched in batches, because ballots, batches and trace sampling need some for each request.
 final class SystemEntropy: Entropy {
-    private struct Stock {
+    private struct RandomWordBuffer {
         /// 256 bytes, the maximum for one `getentropy` call.
         var words: [UInt64] = Array(repeating: 0, count: 32)
         var leftCount = 0
     }
 
-    private let stock = Mutex(Stock())
+    private let stock = Mutex(RandomWordBuffer())
 
     func next() -> UInt64 {
         stock.withLock { stock in

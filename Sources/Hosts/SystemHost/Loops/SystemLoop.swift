@@ -6,7 +6,7 @@ import Synchronization
 final class SystemLoop: Loop {
     let index: Int
     let eventLoop: any EventLoop
-    let watch = StallWatch()
+    let watch = StallDetector()
     let queue: LoopQueue
     private let timers: LoopTimers
     private let executor: LoopExecutor

@@ -15,7 +15,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(minimum: 2_048, initial: 16_384, maximum: 65_536)
     /// Larger buffers are freed, so that one large message does not pin its memory.
-    private static let keptByteCount = 256 * 1_024
+    private static let retainedByteCount = 256 * 1_024
 
     private let systemLoop: SystemLoop
     private var makeHandler: (() -> any ConnectionHandler)?
@@ -30,7 +30,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private var sending = ByteBuffer()
     private var isReading = false
     /// Whether input has been delivered since the last `receiveCompleted`.
-    private var hasShown = false
+    private var hasDeliveredInput = false
     private var needsFlush = false
     private var isPaused = false
     private var isClosing = false
@@ -74,19 +74,19 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         // memory.
         sending.clear()
         bytes.withUnsafeBytes { _ = sending.writeBytes($0) }
-        handOver(to: context)
+        writeOutput(to: context)
     }
 
     func send(pieces: [UnsafeRawBufferPointer]) {
         guard let context, !isClosing else { return }
         sending.clear(minimumCapacity: pieces.reduce(0) { $0 + $1.count })
         for piece in pieces { sending.writeBytes(piece) }
-        handOver(to: context)
+        writeOutput(to: context)
     }
 
-    private func handOver(to context: ChannelHandlerContext) {
+    private func writeOutput(to context: ChannelHandlerContext) {
         context.write(wrapOutboundOut(sending), promise: nil)
-        if sending.capacity > SystemConnection.keptByteCount { sending = ByteBuffer() }
+        if sending.capacity > SystemConnection.retainedByteCount { sending = ByteBuffer() }
         if isReading {
             needsFlush = true
         } else {
@@ -114,7 +114,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     /// Notifies the owner if it is owed `drained`. Output produced during a read is flushed only afterward, so the
     /// owner may have paused for bytes that the kernel then accepted all at once.
-    private func tellDrained() {
+    private func notifyDrained() {
         guard owesDrained, !awaitsDrain, !isClosing else { return }
         owesDrained = false
         owner?.drained()
@@ -165,7 +165,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         let began: UInt64 = SystemTime.coarseNanoseconds
         systemLoop.queue.lastReadNanoseconds = began
         read(unwrapInboundIn(data))
-        systemLoop.watch.look("requests", SystemTime.coarseNanoseconds &- began)
+        systemLoop.watch.check("requests", SystemTime.coarseNanoseconds &- began)
     }
 
     private func read(_ buffer: ByteBuffer) {
@@ -174,10 +174,10 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         isReading = true
         if isPaused || held.readableBytes > 0 {
             held.writeImmutableBuffer(buffer)
-            if !isPaused { showHeld(to: owner) }
+            if !isPaused { deliverHeldInput(to: owner) }
             return
         }
-        hasShown = true
+        hasDeliveredInput = true
         buffer.withUnsafeReadableBytes { bytes in
             let used: Int = owner.received(bytes)
             require(used >= 0 && used <= bytes.count, "a handler uses no more than it was shown")
@@ -188,13 +188,13 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         }
     }
 
-    private func showHeld(to owner: any ConnectionHandler) {
-        hasShown = true
+    private func deliverHeldInput(to owner: any ConnectionHandler) {
+        hasDeliveredInput = true
         let used: Int = held.withUnsafeReadableBytes { owner.received($0) }
         require(used >= 0 && used <= held.readableBytes, "a handler uses no more than it was shown")
         held.moveReaderIndex(forwardBy: used)
         if held.readableBytes == 0 {
-            if held.capacity > SystemConnection.keptByteCount { held = ByteBuffer() } else { held.clear() }
+            if held.capacity > SystemConnection.retainedByteCount { held = ByteBuffer() } else { held.clear() }
         } else {
             // Compacting costs the length of the remainder, so do it only when at least as much has been consumed.
             if held.readerIndex >= held.readableBytes { held.discardReadBytes() }
@@ -202,14 +202,14 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
-        if hasShown {
-            hasShown = false
+        if hasDeliveredInput {
+            hasDeliveredInput = false
             if !isClosing { owner?.receiveCompleted() }
         }
         isReading = false
         guard needsFlush else { return }
         flush(context)
-        tellDrained()
+        notifyDrained()
     }
 
     func pauseReading() {
@@ -224,21 +224,21 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         // Redeliver unconsumed input after the owner's call returns, because nothing more may ever arrive. Use a loop
         // job, so that an owner that pauses repeatedly does not starve the loop's sockets.
         systemLoop.execute { [self] in
-            showAgain()
+            redeliverInput()
             // Resume reading only now, or held input would grow faster than such an owner consumes it.
             if !isPaused { setAutomaticReading(true) }
         }
     }
 
-    private func showAgain() {
+    private func redeliverInput() {
         guard let owner, let context, !isPaused, !isClosing else { return }
         if held.readableBytes > 0 {
             isReading = true
-            showHeld(to: owner)
+            deliverHeldInput(to: owner)
         } else {
             // After a half-close, the owner needs `receiveCompleted` to check whether it is done.
             guard hasInputEnded else { return }
-            hasShown = true
+            hasDeliveredInput = true
         }
         channelReadComplete(context: context)
     }

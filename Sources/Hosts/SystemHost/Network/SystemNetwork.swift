@@ -8,11 +8,11 @@ import Primitives
 struct SystemNetwork: Network {
     private let group: MultiThreadedEventLoopGroup
     private let loops: [SystemLoop]
-    private let threads: BlockingThreads
+    private let threads: BlockingThreadPool
     private let securing: (any ChannelSecuring)?
 
     init(
-        group: MultiThreadedEventLoopGroup, loops: [SystemLoop], threads: BlockingThreads,
+        group: MultiThreadedEventLoopGroup, loops: [SystemLoop], threads: BlockingThreadPool,
         securing: (any ChannelSecuring)?
     ) {
         self.group = group
@@ -30,7 +30,7 @@ struct SystemNetwork: Network {
         let security: (any ChannelSecurity)? = try channelSecurity(security)
         if chosen.count == 1 || chosen.count == loops.count {
             let children: any EventLoopGroup = chosen.count == 1 ? first.eventLoop : group
-            let place = ListeningPlace(loop: first, children: children, isShared: false, security: security)
+            let place = ListeningSocketOptions(loop: first, children: children, isShared: false, security: security)
             let channel = try await bind(address, place, makeHandler)
             return try SystemListener(channels: [channel])
         }
@@ -40,7 +40,7 @@ struct SystemNetwork: Network {
         var bound: Environment.SocketAddress = address
         for loop in chosen {
             do throws(NetworkError) {
-                let place = ListeningPlace(loop: loop, children: loop.eventLoop, isShared: true, security: security)
+                let place = ListeningSocketOptions(loop: loop, children: loop.eventLoop, isShared: true, security: security)
                 channels.append(try await bind(bound, place, makeHandler))
             } catch {
                 for channel in channels { channel.close(promise: nil) }
@@ -54,7 +54,7 @@ struct SystemNetwork: Network {
     }
 
     /// The configuration of one listening socket.
-    private struct ListeningPlace {
+    private struct ListeningSocketOptions {
         let loop: SystemLoop
         let children: any EventLoopGroup
         /// Whether other sockets listen on the same port.
@@ -63,7 +63,7 @@ struct SystemNetwork: Network {
     }
 
     private func bind(
-        _ address: Environment.SocketAddress, _ place: ListeningPlace,
+        _ address: Environment.SocketAddress, _ place: ListeningSocketOptions,
         _ makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Channel {
         let loops: [SystemLoop] = self.loops
@@ -80,7 +80,7 @@ struct SystemNetwork: Network {
                 .childChannelOption(.socketOption(.so_keepalive), value: 1)
                 .childChannelOption(KeepAlive.idle, value: KeepAlive.idleSeconds)
                 .childChannelOption(KeepAlive.interval, value: KeepAlive.intervalSeconds)
-                .childChannelOption(KeepAlive.count, value: KeepAlive.silentCount)
+                .childChannelOption(KeepAlive.count, value: KeepAlive.probeCount)
                 .childChannelOption(.recvAllocator, value: SystemConnection.receiveAllocator)
                 // TLS connections do not support half-closure.
                 .childChannelOption(.allowRemoteHalfClosure, value: security == nil)
@@ -119,7 +119,7 @@ struct SystemNetwork: Network {
                 .channelOption(.socketOption(.so_keepalive), value: 1)
                 .channelOption(KeepAlive.idle, value: KeepAlive.idleSeconds)
                 .channelOption(KeepAlive.interval, value: KeepAlive.intervalSeconds)
-                .channelOption(KeepAlive.count, value: KeepAlive.silentCount)
+                .channelOption(KeepAlive.count, value: KeepAlive.probeCount)
                 .channelOption(.recvAllocator, value: SystemConnection.receiveAllocator)
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
@@ -200,7 +200,7 @@ struct SystemNetwork: Network {
 private enum KeepAlive {
     static let idleSeconds: Int = 30
     static let intervalSeconds: Int = 10
-    static let silentCount: Int = 3
+    static let probeCount: Int = 3
 
     static let idle = ChannelOptions.Types.SocketOption(level: .tcp, name: NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE))
     static let interval = ChannelOptions.Types.SocketOption(

@@ -3,7 +3,7 @@
 /// A pure value computed from the contents of the system's files. A group is also subject to its ancestors' limits.
 package struct ControlGroup: Sendable {
     /// The CPU quota in CPUs, rounded up. Nil if there is no limit.
-    package let processorCount: Int?
+    package let cpuCount: Int?
     /// Nil when there is no limit.
     package let memoryByteCount: Int?
 
@@ -33,7 +33,7 @@ package struct ControlGroup: Sendable {
                 }
             }
         }
-        self.processorCount = processors.min()
+        self.cpuCount = processors.min()
         self.memoryByteCount = memory.min()
     }
 

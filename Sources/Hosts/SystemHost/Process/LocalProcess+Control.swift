@@ -24,12 +24,12 @@ extension LocalProcess {
         let process: Int32 = martlet_start_detached(program, words, log)
         if process < 0 { throw .system(-process, program) }
         // The process exists briefly before `/proc` shows its arguments.
-        for _ in 0..<1_000 where commandLine(of: process) == nil && !hasEnded(process) { usleep(1_000) }
+        for _ in 0..<1_000 where commandLine(of: process) == nil && !hasExited(process) { usleep(1_000) }
         return process
     }
 
     /// Whether the process does not exist or is a zombie. In both cases its files are closed.
-    package static func hasEnded(_ process: Int32) -> Bool {
+    package static func hasExited(_ process: Int32) -> Bool {
         guard process > 0, let bytes = try? SmallFiles.read("/proc/\(process)/stat", limit: 1 << 20) else {
             return true
         }
@@ -60,7 +60,7 @@ extension LocalProcess {
     }
 
     /// The path of this process's executable, or nil if it is unavailable.
-    package static var ownProgram: String? {
+    package static var executablePath: String? {
         var bytes = [CChar](repeating: 0, count: 4_096)
         let count: Int = readlink("/proc/self/exe", &bytes, bytes.count)
         guard count > 0, count < bytes.count else { return nil }

@@ -4,7 +4,7 @@ import Glibc
 /// Inspects other processes on this machine through `/proc`.
 package enum LocalProcess {
     /// Returns the CPU time of all threads of a process in nanoseconds, or nil if the process does not exist.
-    package static func processorNanoseconds(of process: Int32) -> UInt64? {
+    package static func cpuNanoseconds(of process: Int32) -> UInt64? {
         guard let bytes = try? SmallFiles.read("/proc/\(process)/stat", limit: 1 << 20) else { return nil }
         var (clock, time): (clockid_t, timespec) = (0, timespec())
         if clock_getcpuclockid(process, &clock) == 0, clock_gettime(clock, &time) == 0 {

@@ -17,17 +17,17 @@ package enum ProcessResources {
     }
 
     /// The CPU time of all threads of the process.
-    package static var processorNanoseconds: UInt64 {
+    package static var cpuNanoseconds: UInt64 {
         var used = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used)
         return UInt64(truncatingIfNeeded: used.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: used.tv_nsec)
     }
 
     /// The number of CPUs that the process may use: its affinity mask, capped by its control group's quota.
-    package static var processorCount: Int {
+    package static var cpuCount: Int {
         let allowed: Int32 = martlet_allowed_processors()
         let count: Int = allowed > 0 ? Int(allowed) : sysconf(Int32(_SC_NPROCESSORS_ONLN))
-        return max(1, min(count, controlGroup.processorCount ?? count))
+        return max(1, min(count, controlGroup.cpuCount ?? count))
     }
 
     /// The memory available to the process in bytes: physical memory, capped by its control group's limit. 0 if
@@ -54,7 +54,7 @@ package enum ProcessResources {
 
     /// Keeps the program's code resident once it has run, even under heavy disk I/O. Returns whether this is permitted.
     @discardableResult
-    package static func keepCode() -> Bool { martlet_keep_code() == 0 }
+    package static func lockCodeInMemory() -> Bool { martlet_keep_code() == 0 }
 
     package static func environmentVariable(_ name: String) -> String? {
         getenv(name).map { String(cString: $0) }

@@ -30,7 +30,7 @@ package enum SmallFiles {
     }
 
     /// Whether the file exists and another user owns it or may read or write it. For root, any owner is acceptable.
-    package static func isOpenToOthers(_ path: String) -> Bool {
+    package static func isAccessibleToOtherUsers(_ path: String) -> Bool {
         var status = stat()
         guard stat(path, &status) == 0 else { return false }
         let isOwn: Bool = getuid() == 0 || status.st_uid == getuid()

@@ -7,7 +7,7 @@ extension Terminal {
     ///
     /// - Parameter isSecret: whether echo is disabled.
     /// - Returns: the entered line, or nil if there is no terminal or the user cancels.
-    package static func ask(_ question: String, isSecret: Bool) -> String? {
+    package static func prompt(_ question: String, isSecret: Bool) -> String? {
         // If both input and errors are redirected, no user is waiting for a prompt.
         guard isTerminal(.input) || isTerminal(.error) else { return nil }
         let own: Int32 = retrying { open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC) }
@@ -31,7 +31,7 @@ extension Terminal {
         }
         // Prompt only after disabling echo, because the response may come immediately.
         write(question, at: output)
-        var answer = UnseenLine()
+        var answer = HiddenLineEditor()
         while let byte = byte(at: input) {
             if let end = answer.feed(byte) { return end.text }
         }
@@ -43,7 +43,7 @@ extension Terminal {
         var bytes: [UInt8] = []
         while let byte = byte(at: descriptor) {
             if byte == UInt8(ascii: "\n") { return String(decoding: bytes, as: UTF8.self) }
-            if bytes.count < UnseenLine.byteLimit { bytes.append(byte) }
+            if bytes.count < HiddenLineEditor.byteLimit { bytes.append(byte) }
         }
         return nil
     }
@@ -61,7 +61,7 @@ extension Terminal {
 }
 
 /// A line editor for input without echo, such as a password.
-package struct UnseenLine {
+package struct HiddenLineEditor {
     /// The result. `text` is nil if the user canceled.
     package struct End: Equatable, Sendable {
         package let text: String?
@@ -85,7 +85,7 @@ package struct UnseenLine {
         case 0x08, 0x7F: while let last = bytes.popLast(), last & 0xC0 == 0x80 {}
         // Ctrl-U
         case 0x15: bytes = []
-        default: if bytes.count < UnseenLine.byteLimit { bytes.append(byte) }
+        default: if bytes.count < HiddenLineEditor.byteLimit { bytes.append(byte) }
         }
         return nil
     }

@@ -19,7 +19,7 @@ package struct FeedRow: Equatable, Sendable {
     package var timeMilliseconds: Int64?
     package var id: String?
 
-    package var isOfSnapshot: Bool { operation == .snapshot || details?.hasPrefix(#"{"snapshot": true"#) == true }
+    package var isFromSnapshot: Bool { operation == .snapshot || details?.hasPrefix(#"{"snapshot": true"#) == true }
 }
 
 extension FeedRow {

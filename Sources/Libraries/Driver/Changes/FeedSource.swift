@@ -68,7 +68,7 @@ package struct FeedSource: Sendable {
     package func store(_ position: ChangePosition, of consumer: String, replacing last: StoredPosition?) async throws
         -> StoredPosition
     {
-        let timestamp: Int64 = max(session.carrier.host.time.wallMicroseconds, (last?.timestamp ?? 0) &+ 1)
+        let timestamp: Int64 = max(session.transport.host.time.wallMicroseconds, (last?.timestamp ?? 0) &+ 1)
         _ = try await send(
             "UPDATE \(Self.consumers) SET position = ? WHERE \(Self.consumerKey)",
             [position.rawValue, keyspace, table, consumer], at: .quorum, timestamp: timestamp)
@@ -89,7 +89,7 @@ package struct FeedSource: Sendable {
         }
         if !isFirst, options.follows {
             // After the wait, the node still needs time for writes in flight and for the read.
-            let wait: Duration = min(session.carrier.requestTimeout / 4, .seconds(5))
+            let wait: Duration = min(session.transport.requestTimeout / 4, .seconds(5))
             text += " AND wait = \(Int(wait / .milliseconds(1)))ms"
         }
         // Until a position is stored, a restart takes a new snapshot, and misses deletions of the rows delivered so far.
@@ -117,7 +117,7 @@ package struct FeedSource: Sendable {
     }
 
     private func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
-        let host: Host = session.carrier.host
+        let host: Host = session.transport.host
         let start: UInt64 = host.time.monotonicNanoseconds
         var schedule: ReconnectionSchedule = ReconnectionSchedule()
         (schedule.first, schedule.limit) = (.milliseconds(100), .seconds(5))
@@ -125,11 +125,11 @@ package struct FeedSource: Sendable {
             try Task.checkCancellation()
             do {
                 return try await request()
-            } catch let error where Self.isTransient(error) && !session.carrier.isClosed {
+            } catch let error where Self.isTransient(error) && !session.transport.isClosed {
                 let elapsed: Duration = .nanoseconds(host.time.monotonicNanoseconds - start)
                 if let limit = options.retryTimeout, elapsed >= limit { throw error }
                 options.onRetry?(error)
-                try await host.time.sleep(for: schedule.pause(random: host.entropy.next()))
+                try await host.time.sleep(for: schedule.nextDelay(random: host.entropy.next()))
             }
         }
     }
@@ -141,7 +141,7 @@ package struct FeedSource: Sendable {
             CQLError.unprepared, ClientError.unreachable, ClientError.noHosts, ClientError.connectionClosed,
             ClientError.timedOut, ClientError.tooManyRequests:
             true
-        case is NoNodeAvailable, CQLError.badCredentials: !ReconnectionSchedule.isWrongLogin(error)
+        case is NoNodeAvailable, CQLError.badCredentials: !ReconnectionSchedule.isCredentialError(error)
         default: false
         }
     }

@@ -61,7 +61,7 @@ package enum ConnectionNotice: Sendable {
     /// Connecting to a node failed, and is retried after the delay.
     case unreachable(SocketAddress, any Error, pause: Duration)
     /// No node responded to the queries for the cluster topology. They are retried after the delay.
-    case clusterUnknown(any Error, pause: Duration)
+    case topologyUnavailable(any Error, pause: Duration)
 }
 
 /// The error for a request that no node could execute, with the reason for each node that was tried.

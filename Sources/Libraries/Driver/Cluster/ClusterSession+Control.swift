@@ -13,7 +13,7 @@ extension ClusterSession {
             do {
                 let control = try await ControlConnection.open(to: address, options: options.connection, host: host)
                 do {
-                    try await readCluster(control)
+                    try await refreshTopology(control)
                 } catch {
                     control.connection.close()
                     throw error
@@ -35,7 +35,7 @@ extension ClusterSession {
     }
 
     /// Reads nodes and keyspaces, and adjusts the pools to them.
-    private func readCluster(_ control: ControlConnection) async throws {
+    private func refreshTopology(_ control: ControlConnection) async throws {
         let nodes: [ClusterNode] = try await control.nodes()
         let topology = ClusterTopology(nodes: nodes, replication: try await control.replication())
         let own: String = nodes.first { $0.address == control.connection.address }?.dataCenter ?? ""
@@ -71,14 +71,14 @@ extension ClusterSession {
         await withTaskGroup(of: Void.self) { group in
             for pool in pools {
                 group.addTask {
-                    if !(await pool.connect()) { pool.repair() }
+                    if !(await pool.connect()) { pool.reconnect() }
                 }
             }
         }
     }
 
     /// Starts tracking the cluster, replacing the control connection whenever it is lost.
-    func follow(_ first: ControlConnection) {
+    func trackCluster(_ first: ControlConnection) {
         let host: Host = self.host
         let reconnection: ReconnectionSchedule = options.reconnection
         let canChangeLogin: Bool = options.connection.credentialSource != nil
@@ -96,9 +96,9 @@ extension ClusterSession {
                     control = try await self?.reopenControl()
                     schedule.reset()
                 } catch {
-                    let pause: Duration = schedule.pause(
+                    let pause: Duration = schedule.nextDelay(
                         after: canChangeLogin ? nil : error, random: host.entropy.next())
-                    self?.options.onNotice?(.clusterUnknown(error, pause: pause))
+                    self?.options.onNotice?(.topologyUnavailable(error, pause: pause))
                     guard (try? await host.time.sleep(for: pause)) != nil else { return }
                 }
             }
@@ -118,7 +118,7 @@ extension ClusterSession {
         let known: [SocketAddress] = pools.filter(\.isUp).map(\.address) + pools.filter { !$0.isUp }.map(\.address)
         let others: [SocketAddress] = contactPoints.filter { !known.contains($0) }
         let control = try await openControl(known + others)
-        for pool in sortedPools where !pool.isUp { pool.repair() }
+        for pool in sortedPools where !pool.isUp { pool.reconnect() }
         return control
     }
 
@@ -127,13 +127,13 @@ extension ClusterSession {
         switch event {
         case .topology:
             // If the topology cannot be read now, the next control connection reads it again.
-            guard (try? await readCluster(control)) != nil else { return control.connection.close() }
-            for pool in sortedPools where !pool.isUp { pool.repair() }
+            guard (try? await refreshTopology(control)) != nil else { return control.connection.close() }
+            for pool in sortedPools where !pool.isUp { pool.reconnect() }
         case .status(.up, let endpoint):
             let address = SocketAddress(host: endpoint.address.bytes, port: UInt16(clamping: endpoint.port))
             let pool: NodePool? = state.withLock { $0.pools[address] }
-            if pool == nil { _ = try? await readCluster(control) }
-            if let pool = pool ?? state.withLock({ $0.pools[address] }), !pool.isUp { pool.repair() }
+            if pool == nil { _ = try? await refreshTopology(control) }
+            if let pool = pool ?? state.withLock({ $0.pools[address] }), !pool.isUp { pool.reconnect() }
         // A node counts as down only when this session's connections to it are closed, whatever other nodes report.
         case .status(.down, _): break
         case .schema(let change):

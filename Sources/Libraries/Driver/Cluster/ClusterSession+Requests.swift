@@ -19,7 +19,7 @@ final class NodeQueue: Sendable {
 /// Sends requests, with retries and speculative execution.
 extension ClusterSession {
     package func send(_ request: SessionRequest) async throws -> QueryResult {
-        var request: SessionRequest = stamped(request)
+        var request: SessionRequest = withClientTimestamp(request)
         if request.content.isBackup { request.isIdempotent = false }
         var (token, place): (Token?, String?) = (request.token, keyspace)
         if case .prepared(let statement, let values) = request.content {
@@ -29,7 +29,7 @@ extension ClusterSession {
         let nodes = NodeQueue(try plan(token: token, keyspace: place))
         var result: QueryResult
         if request.isIdempotent, let speculation = options.speculativeExecution {
-            result = try await race(request, on: nodes, speculation)
+            result = try await sendSpeculatively(request, on: nodes, speculation)
         } else {
             result = try await attempt(on: nodes, isIdempotent: request.isIdempotent) { try await $0.send(request) }
         }
@@ -42,7 +42,7 @@ extension ClusterSession {
     }
 
     /// Gives a write a client-side timestamp that is greater than those of all earlier writes.
-    private func stamped(_ request: SessionRequest) -> SessionRequest {
+    private func withClientTimestamp(_ request: SessionRequest) -> SessionRequest {
         guard options.stampsWrites, request.options.timestamp == nil, !request.content.isSelect else { return request }
         var request: SessionRequest = request
         let now: Int64 = host.time.wallMicroseconds
@@ -65,7 +65,7 @@ extension ClusterSession {
                     break
                 }
                 do {
-                    try await enterKeyspace(connection)
+                    try await switchKeyspace(connection)
                     return try await request(connection)
                 } catch {
                     switch options.retries.decision(for: error, isIdempotent: isIdempotent, retryCount: retryCount) {
@@ -82,45 +82,45 @@ extension ClusterSession {
         throw NoNodeAvailable(attempts: failures)
     }
 
-    private enum RaceEvent {
-        case answered(QueryResult)
+    private enum SpeculationEvent {
+        case responded(QueryResult)
         case failed(any Error)
         /// The speculation delay passed without a response.
-        case late
+        case delayElapsed
     }
 
     /// Starts an attempt on another node after each speculation delay. The first response wins.
     ///
     /// - Throws: the first error, once all attempts have failed.
-    private func race(
+    private func sendSpeculatively(
         _ request: SessionRequest, on nodes: NodeQueue, _ speculation: SpeculativeExecution
     ) async throws -> QueryResult {
-        try await withThrowingTaskGroup(of: RaceEvent.self) { group in
+        try await withThrowingTaskGroup(of: SpeculationEvent.self) { group in
             defer { group.cancelAll() }
             var (startedCount, runningCount): (Int, Int) = (0, 0)
             var failure: (any Error)?
-            var event = RaceEvent.late
+            var event = SpeculationEvent.delayElapsed
             while true {
                 switch event {
-                case .answered(let result): return result
+                case .responded(let result): return result
                 case .failed(let error):
                     runningCount -= 1
                     if failure == nil { failure = error }
                     if runningCount == 0 { throw failure ?? error }
-                case .late:
+                case .delayElapsed:
                     if startedCount > 0, nodes.isEmpty { break }
                     startedCount += 1
                     runningCount += 1
                     group.addTask { [self] in
                         do {
-                            return .answered(
+                            return .responded(
                                 try await attempt(on: nodes, isIdempotent: true) { try await $0.send(request) })
                         } catch { return .failed(error) }
                     }
                     if startedCount <= speculation.additionalNodeCount {
                         group.addTask { [host] in
                             try await host.time.sleep(for: speculation.delay)
-                            return .late
+                            return .delayElapsed
                         }
                     }
                 }

@@ -9,7 +9,7 @@ import Synchronization
 /// It discovers the nodes from the first contact point that responds, tracks topology changes, reconnects, and retries
 /// requests where that is safe and useful. Any number of tasks may use it concurrently. For a single node, `CQLSession`
 /// is simpler.
-public final class ClusterSession: Sendable, RequestCarrier {
+public final class ClusterSession: Sendable, RequestTransport {
     struct State {
         var topology = ClusterTopology(nodes: [])
         var localDataCenter = ""
@@ -51,7 +51,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
             let control = try await session.openControl(contactPoints)
             try session.checkDataCenter()
             await session.connectPools()
-            session.follow(control)
+            session.trackCluster(control)
             if let keyspace = options.keyspace { _ = try await session.query("USE \(Identifier.quoted(keyspace))") }
         } catch {
             session.close()
@@ -186,7 +186,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return indices.compactMap { pools[topology.nodes[$0].address] }
     }
 
-    func enterKeyspace(_ connection: CQLConnection) async throws {
+    func switchKeyspace(_ connection: CQLConnection) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
         _ = try await connection.query("USE \(Identifier.quoted(wanted))")
     }

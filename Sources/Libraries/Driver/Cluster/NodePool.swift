@@ -8,8 +8,8 @@ final class NodePool: Sendable {
         var connections: [CQLConnection?]
         var next = 0
         var isClosed = false
-        var repair: (any BackgroundWork)?
-        var repairNumber = 0
+        var reconnectionTask: (any BackgroundWork)?
+        var reconnectionGeneration = 0
         /// The error of the last connection attempt.
         var lastFailure: (any Error)?
     }
@@ -19,7 +19,7 @@ final class NodePool: Sendable {
     private let host: Host
     private let state: Mutex<State>
     /// An offset that distributes nodes over the loops.
-    private var place: Int { Int(address.host.last ?? 0) }
+    private var loopOffset: Int { Int(address.host.last ?? 0) }
 
     init(address: SocketAddress, options: ClusterOptions, host: Host) {
         self.address = address
@@ -56,16 +56,16 @@ final class NodePool: Sendable {
     }
 
     /// The last error, unless a credential source could supply different credentials to the next attempt.
-    private var lastingFailure: (any Error)? {
+    private var persistentFailure: (any Error)? {
         options.connection.credentialSource == nil ? state.withLock(\.lastFailure) : nil
     }
 
     /// Opens the missing connections immediately, and keeps retrying until all are open.
-    func repair() {
+    func reconnect() {
         let number: Int? = state.withLock { state in
             if state.isClosed { return nil }
-            state.repairNumber += 1
-            return state.repairNumber
+            state.reconnectionGeneration += 1
+            return state.reconnectionGeneration
         }
         guard let number else { return }
         let host: Host = self.host
@@ -75,15 +75,15 @@ final class NodePool: Sendable {
             var schedule: ReconnectionSchedule = reconnection
             while await self?.needsAnotherAttempt(number) ?? false {
                 // Cancellation during the delay ends this task, because a newer one has replaced it.
-                let pause: Duration = schedule.pause(after: self?.lastingFailure, random: host.entropy.next())
-                self?.tellFailure(pause)
+                let pause: Duration = schedule.nextDelay(after: self?.persistentFailure, random: host.entropy.next())
+                self?.reportFailure(pause)
                 guard (try? await host.time.sleep(for: pause)) != nil else { return }
             }
         }
         let obsolete: (any BackgroundWork)? = state.withLock { state in
-            guard !state.isClosed, state.repairNumber == number else { return work }
-            defer { state.repair = work }
-            return state.repair
+            guard !state.isClosed, state.reconnectionGeneration == number else { return work }
+            defer { state.reconnectionTask = work }
+            return state.reconnectionTask
         }
         obsolete?.cancel()
     }
@@ -91,7 +91,7 @@ final class NodePool: Sendable {
     /// Opens the missing connections. Returns true if another attempt is needed.
     private func needsAnotherAttempt(_ number: Int) async -> Bool {
         func isWanted() -> Bool {
-            !Task.isCancelled && state.withLock { !$0.isClosed && $0.repairNumber == number }
+            !Task.isCancelled && state.withLock { !$0.isClosed && $0.reconnectionGeneration == number }
         }
         guard isWanted() else { return false }
         _ = await connectMissing()
@@ -101,9 +101,9 @@ final class NodePool: Sendable {
     func close() {
         let (connections, work): ([CQLConnection?], (any BackgroundWork)?) = state.withLock { state in
             state.isClosed = true
-            let left = (state.connections, state.repair)
+            let left = (state.connections, state.reconnectionTask)
             state.connections = state.connections.map { _ in nil }
-            state.repair = nil
+            state.reconnectionTask = nil
             return left
         }
         work?.cancel()
@@ -112,10 +112,10 @@ final class NodePool: Sendable {
 
     private func connectionEnded() {
         if !state.withLock({ $0.isClosed }) { options.onNotice?(.lost(address)) }
-        repair()
+        reconnect()
     }
 
-    private func tellFailure(_ pause: Duration) {
+    private func reportFailure(_ pause: Duration) {
         if let failure = state.withLock(\.lastFailure) {
             options.onNotice?(.unreachable(address, failure, pause: pause))
         }
@@ -134,7 +134,7 @@ final class NodePool: Sendable {
             let made: CQLConnection
             do {
                 made = try await CQLConnection.connect(
-                    to: address, on: host.loops[(place + index) % host.loops.count], network: host.network,
+                    to: address, on: host.loops[(loopOffset + index) % host.loops.count], network: host.network,
                     options: wanted)
             } catch {
                 state.withLock { $0.lastFailure = error }

@@ -64,23 +64,23 @@ public struct ReconnectionSchedule: Sendable, Equatable {
 
     /// Returns the delay after a failed attempt. Wrong credentials get the maximum delay immediately, because retrying
     /// will not help and each login is expensive for the server.
-    mutating func pause(after failure: (any Error)?, random: UInt64) -> Duration {
-        if failure.map(ReconnectionSchedule.isWrongLogin) == true { next = limit }
-        return pause(random: random)
+    mutating func nextDelay(after failure: (any Error)?, random: UInt64) -> Duration {
+        if failure.map(ReconnectionSchedule.isCredentialError) == true { next = limit }
+        return nextDelay(random: random)
     }
 
-    static func isWrongLogin(_ error: any Error) -> Bool {
+    static func isCredentialError(_ error: any Error) -> Bool {
         switch error {
         // A server that cannot look up the role uses the same error code with a different message.
         case CQLError.badCredentials(let message): message.contains("incorrect")
         case ClientError.authenticationRequired: true
-        case let error as NoNodeAvailable: error.attempts.contains { isWrongLogin($0.error) }
+        case let error as NoNodeAvailable: error.attempts.contains { isCredentialError($0.error) }
         default: false
         }
     }
 
     /// - Parameter random: the source of jitter, which scales the delay to 85–115% to spread out clients.
-    mutating func pause(random: UInt64) -> Duration {
+    mutating func nextDelay(random: UInt64) -> Duration {
         let chosen: Duration = min(next ?? first, limit)
         next = min(chosen * 2, limit)
         return chosen * Int(85 + random % 31) / 100

@@ -39,13 +39,13 @@ public struct RoutingPolicy: Sendable, Equatable {
         let remote: [Int] = used.filter { topology.nodes[$0].dataCenter != local }
         var order: [Int] = []
         for group in [localReplicas, others, remote] {
-            let turned: [Int] = RoutingPolicy.turned(group, turn)
+            let turned: [Int] = RoutingPolicy.rotated(group, turn)
             order += turned.filter(isUp)
         }
         return order
     }
 
-    private static func turned(_ group: [Int], _ turn: Int) -> [Int] {
+    private static func rotated(_ group: [Int], _ turn: Int) -> [Int] {
         guard group.count > 1 else { return group }
         let first: Int = turn % group.count
         return Array(group[first...] + group[..<first])

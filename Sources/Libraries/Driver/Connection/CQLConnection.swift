@@ -171,7 +171,7 @@ public final class CQLConnection: Sendable {
                 "the statement got another ID when it was prepared again on \(address), probably because USE has "
                     + "changed the keyspace; qualify its names with a keyspace, or prepare it again")
         }
-        statement.learn(from: again)
+        statement.update(from: again)
     }
 
     /// Returns the options in the server's SUPPORTED response.

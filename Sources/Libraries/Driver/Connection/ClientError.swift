@@ -36,7 +36,7 @@ extension ClientError: CustomStringConvertible {
         case .unreachable(let address, .closed):
             "cannot connect to \(address): it closed the connection without responding; the port may require TLS, or "
                 + "may not be the CQL port"
-        case .unreachable(let address, let error): "cannot connect to \(address): \(ClientError.words(error))"
+        case .unreachable(let address, let error): "cannot connect to \(address): \(ClientError.describe(error))"
         case .unknownHost(let name): "cannot find the host '\(name)'"
         case .noHosts: "there is no host to connect to"
         case .versionRefused(let message): "the server supports none of this client's protocol versions: \(message)"
@@ -44,7 +44,7 @@ extension ClientError: CustomStringConvertible {
             "the server requires authentication (\(className)), and no user and password are given"
         case .unexpectedChallenge: "the server asks for more than a user name and a password"
         case .connectionClosed(let error):
-            error.map { "the connection was closed: \(ClientError.words($0))" } ?? "the connection was closed"
+            error.map { "the connection was closed: \(ClientError.describe($0))" } ?? "the connection was closed"
         case .timedOut(let duration): "no response within \(duration)"
         case .tooManyRequests(let limit): "\(limit) requests are already in flight"
         case .malformedResponse(let reason): "the server sent a response that cannot be read: \(reason)"
@@ -54,7 +54,7 @@ extension ClientError: CustomStringConvertible {
         }
     }
 
-    private static func words(_ error: NetworkError) -> String {
+    private static func describe(_ error: NetworkError) -> String {
         switch error {
         case .refused: "connection refused"
         case .timedOut: "timed out"

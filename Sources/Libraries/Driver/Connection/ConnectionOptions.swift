@@ -41,7 +41,7 @@ public struct ConnectionOptions: Sendable {
     /// How long to wait for the response to a request.
     public var requestTimeout: Duration = .seconds(10)
     /// The maximum number of in-flight requests; at most 32,768.
-    public var inFlightLimit: Int = StreamPool.largestLimit
+    public var inFlightLimit: Int = StreamPool.maximumLimit
     /// The driver name that the server shows in its list of clients.
     public var driverName: String = "Martlet Swift driver"
     /// The driver version that is reported to the server.

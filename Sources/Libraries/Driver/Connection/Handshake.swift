@@ -10,16 +10,16 @@ import CQL
 struct Handshake {
     enum Step: Equatable {
         /// Send an AUTH_RESPONSE.
-        case answer(token: [UInt8])
+        case sendAuthResponse(token: [UInt8])
         case ready
         /// The server does not support this version. Try an older one on a new connection.
         case versionRefused(message: String)
-        case refused(CQLError)
+        case rejected(CQLError)
         case failed(ClientError)
     }
 
     private let credentials: Credentials?
-    private var hasAnswered = false
+    private var hasSentCredentials = false
 
     init(credentials: Credentials?) {
         self.credentials = credentials
@@ -28,24 +28,24 @@ struct Handshake {
     mutating func received(_ response: Response) -> Step {
         switch response {
         case .ready: return .ready
-        case .authSuccess where hasAnswered: return .ready
+        case .authSuccess where hasSentCredentials: return .ready
         case .authenticate(let className):
-            guard let credentials, !hasAnswered else {
+            guard let credentials, !hasSentCredentials else {
                 return .failed(.authenticationRequired(className: className))
             }
-            hasAnswered = true
+            hasSentCredentials = true
             let answer = AuthResponseRequest.plain(user: credentials.user, password: credentials.password)
-            return .answer(token: answer.token ?? [])
+            return .sendAuthResponse(token: answer.token ?? [])
         case .authChallenge: return .failed(.unexpectedChallenge)
-        case .error(.protocolError(let message)) where Handshake.isAboutVersion(message):
+        case .error(.protocolError(let message)) where Handshake.isVersionError(message):
             return .versionRefused(message: message)
-        case .error(let error): return .refused(error)
+        case .error(let error): return .rejected(error)
         default: return .failed(.malformedResponse("an unexpected response to STARTUP"))
         }
     }
 
     /// Only the message identifies a version error. All servers use one of these phrases.
-    private static func isAboutVersion(_ message: String) -> Bool {
+    private static func isVersionError(_ message: String) -> Bool {
         let lower = message.lowercased()
         return lower.contains("protocol version") || lower.contains("beta version")
     }

@@ -75,7 +75,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
                 throw ClientError.unreachable(address, error)
             }
             let outcome: Outcome = await withUnsafeContinuation { continuation in
-                loop.execute { pipeline.tellOutcome(to: continuation) }
+                loop.execute { pipeline.deliverOutcome(to: continuation) }
             }
             switch outcome {
             case .ready: return pipeline
@@ -170,7 +170,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[used...])
             switch splitter.next(rest) {
             case .envelope(let envelope, let consumed):
-                take(envelope)
+                handleEnvelope(envelope)
                 used += consumed
             case .needMore(let consumed): return used + consumed
             case .rejected(let fault, _, _), .broken(let fault, _):
@@ -179,7 +179,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
                 let words = "it responds with protocol version \(server.number)"
                 if handshake == nil {
                     fail(.malformedResponse(words))
-                } else if let stranger = rest.first.flatMap({ Stranger(firstByte: $0) }) {
+                } else if let stranger = rest.first.flatMap({ ForeignProtocol(firstByte: $0) }) {
                     fail(.unreachable(address, .failed(code: 0, reason: stranger.description)))
                 } else {
                     finish(.versionRefused(message: words))
@@ -211,8 +211,8 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
 
     // MARK: Response handling
 
-    private func take(_ envelope: Envelope) {
-        if handshake != nil { return shakeHands(envelope) }
+    private func handleEnvelope(_ envelope: Envelope) {
+        if handshake != nil { return continueHandshake(envelope) }
         let stream: Int16 = envelope.header.stream
         if stream < 0 {
             handler?.pushed(envelope)
@@ -223,7 +223,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         }
     }
 
-    private func shakeHands(_ envelope: Envelope) {
+    private func continueHandshake(_ envelope: Envelope) {
         let response: Response
         do {
             response = try Response.decode(envelope.header, envelope.body.bytes).response
@@ -239,13 +239,13 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         }
         guard let step = handshake?.received(response) else { return }
         switch step {
-        case .answer(let token):
+        case .sendAuthResponse(let token):
             frames.begin(.authResponse, stream: 0, into: &output)
             output.writeAuthResponse(token)
             frames.end(in: &output)
         case .ready: finish(.ready)
         case .versionRefused(let message): finish(.versionRefused(message: message))
-        case .refused(let error): finish(.failed(error))
+        case .rejected(let error): finish(.failed(error))
         case .failed(let error): finish(.failed(error))
         }
     }
@@ -265,7 +265,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         waiting = nil
     }
 
-    private func tellOutcome(to continuation: UnsafeContinuation<Outcome, Never>) {
+    private func deliverOutcome(to continuation: UnsafeContinuation<Outcome, Never>) {
         if let outcome { return continuation.resume(returning: outcome) }
         waiting = continuation
     }

@@ -25,7 +25,7 @@ final class PendingRequest: @unchecked Sendable {
         return true
     }
 
-    func limit(_ timer: any LoopTimer) {
+    func setTimeout(_ timer: any LoopTimer) {
         self.timer = timer
     }
 
@@ -51,7 +51,7 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
     private let onEvent: (@Sendable (Event) -> Void)?
     private let onClose: @Sendable () -> Void
     private var pending: [PendingRequest?] = []
-    private var isFlushPlanned = false
+    private var isFlushScheduled = false
 
     init(
         pipeline: PipelinedConnection, onEvent: (@Sendable (Event) -> Void)?, onClose: @escaping @Sendable () -> Void
@@ -77,16 +77,16 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
             let timer: any LoopTimer = pipeline.loop.schedule(after: timeout) {
                 request.finish(.failure(ClientError.timedOut(timeout)))
             }
-            request.limit(timer)
+            request.setTimeout(timer)
         }
-        planFlush()
+        scheduleFlush()
     }
 
-    private func planFlush() {
-        if isFlushPlanned { return }
-        isFlushPlanned = true
+    private func scheduleFlush() {
+        if isFlushScheduled { return }
+        isFlushScheduled = true
         pipeline.loop.execute { [self] in
-            isFlushPlanned = false
+            isFlushScheduled = false
             pipeline.flush()
         }
     }

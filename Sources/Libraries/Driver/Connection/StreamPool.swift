@@ -3,7 +3,7 @@
 /// Hot: one `take` and one `release` per request. Nothing is allocated after peak concurrency has been reached.
 struct StreamPool {
     /// Stream IDs are the non-negative 16-bit integers.
-    static let largestLimit: Int = 32_768
+    static let maximumLimit: Int = 32_768
 
     let limit: Int
     /// Released stream IDs. The most recent is reused first, because its slots are still in the CPU cache.
@@ -13,7 +13,7 @@ struct StreamPool {
     private(set) var waitingCount = 0
 
     init(limit: Int) {
-        self.limit = max(1, min(limit, StreamPool.largestLimit))
+        self.limit = max(1, min(limit, StreamPool.maximumLimit))
     }
 
     /// Returns a free stream ID, or nil if all are in use.

@@ -23,14 +23,14 @@ public final class CQLSession: Sendable {
     public let cluster: ClusterSession?
     /// The default request options.
     package let requestDefaults: QueryOptions
-    let carrier: any RequestCarrier
+    let transport: any RequestTransport
     private let observer: (any RequestObserver)?
     private let statements = StatementCache()
 
     private init(_ hosts: HostRotation) {
         self.cluster = nil
         self.requestDefaults = QueryOptions()
-        self.carrier = hosts
+        self.transport = hosts
         self.observer = nil
     }
 
@@ -40,7 +40,7 @@ public final class CQLSession: Sendable {
     package init(_ cluster: ClusterSession, observer: (any RequestObserver)? = nil) {
         self.cluster = cluster
         self.requestDefaults = cluster.options.requestDefaults
-        self.carrier = cluster
+        self.transport = cluster
         self.observer = observer
     }
 
@@ -79,13 +79,13 @@ public final class CQLSession: Sendable {
     public var version: ProtocolVersion? { openConnections.first?.version }
 
     /// The connections that are currently open.
-    public var openConnections: [CQLConnection] { carrier.openConnections }
+    public var openConnections: [CQLConnection] { transport.openConnections }
 
-    package var host: Host { carrier.host }
-    package var isClosed: Bool { carrier.isClosed }
+    package var host: Host { transport.host }
+    package var isClosed: Bool { transport.isClosed }
 
     /// The keyspace of unqualified names.
-    public var keyspace: String? { carrier.keyspace }
+    public var keyspace: String? { transport.keyspace }
 
     /// Executes an unprepared statement, with values for its bind markers.
     ///
@@ -102,7 +102,7 @@ public final class CQLSession: Sendable {
 
     /// Prepares a statement. A node that does not have it prepares it on first execution.
     public func prepare(_ text: String) async throws -> PreparedStatement {
-        try await carrier.prepare(text)
+        try await transport.prepare(text)
     }
 
     /// Executes a prepared statement.
@@ -154,16 +154,16 @@ public final class CQLSession: Sendable {
 
     /// Closes all connections. In-flight requests fail.
     public func close() {
-        carrier.close()
+        transport.close()
     }
 
     /// Executes a request through the observer, if there is one.
     package func send(_ request: SessionRequest) async throws -> QueryResult {
         var request: SessionRequest = request
         request.isIdempotent = request.isIdempotent || request.content.isSelect
-        guard let observer else { return try await carrier.send(request) }
+        guard let observer else { return try await transport.send(request) }
         return try await observer.observe(request, keyspace: keyspace) { request in
-            try await carrier.send(request)
+            try await transport.send(request)
         }
     }
 
@@ -172,7 +172,7 @@ public final class CQLSession: Sendable {
         let place: String? = keyspace
         if let known = statements.find(text, keyspace: place) { return known }
         let made = try await prepare(text)
-        statements.keep(made, text: text, keyspace: place)
+        statements.insert(made, text: text, keyspace: place)
         return made
     }
 }

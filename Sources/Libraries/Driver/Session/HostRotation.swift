@@ -5,7 +5,7 @@ import Synchronization
 /// Connections to a fixed list of hosts, used round-robin.
 ///
 /// A closed connection is reopened when it is next selected. If that fails, the next one is used.
-final class HostRotation: Sendable, RequestCarrier {
+final class HostRotation: Sendable, RequestTransport {
     private struct Slot {
         let address: SocketAddress
         var connection: CQLConnection?
@@ -112,8 +112,8 @@ final class HostRotation: Sendable, RequestCarrier {
             }
             if isClosed { throw ClientError.connectionClosed(nil) }
             do {
-                let connection = try await upConnection(index, slot)
-                try await enterKeyspace(connection, for: request)
+                let connection = try await ensureConnected(index, slot)
+                try await switchKeyspace(connection, for: request)
                 return connection
             } catch let error as ClientError {
                 lastError = error
@@ -122,7 +122,7 @@ final class HostRotation: Sendable, RequestCarrier {
         throw lastError
     }
 
-    private func upConnection(_ index: Int, _ slot: Slot) async throws -> CQLConnection {
+    private func ensureConnected(_ index: Int, _ slot: Slot) async throws -> CQLConnection {
         if let connection = slot.connection, connection.isOpen { return connection }
         let loop: any Loop = host.loops[index % host.loops.count]
         let made = try await CQLConnection.connect(
@@ -139,7 +139,7 @@ final class HostRotation: Sendable, RequestCarrier {
         return kept
     }
 
-    private func enterKeyspace(_ connection: CQLConnection, for request: SessionRequest?) async throws {
+    private func switchKeyspace(_ connection: CQLConnection, for request: SessionRequest?) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
         // Skip this for a USE, which must work even if the current keyspace has been dropped.
         if case .text(let text, _)? = request?.content, case .use? = (try? CQLParser.parse(text))?.statement { return }

@@ -45,7 +45,7 @@ public final class PreparedStatement: Sendable {
         }
     }
 
-    func learn(from other: PreparedStatement) {
+    func update(from other: PreparedStatement) {
         let newer: Known = other.known.withLock { $0 }
         known.withLock { $0 = newer }
     }

@@ -76,7 +76,7 @@ package protocol RequestObserver: Sendable {
 }
 
 /// The transport of a session: connections to one or more nodes.
-protocol RequestCarrier: AnyObject, Sendable {
+protocol RequestTransport: AnyObject, Sendable {
     /// The keyspace of unqualified names.
     var keyspace: String? { get }
     var openConnections: [CQLConnection] { get }

@@ -39,7 +39,7 @@ final class StatementCache: Sendable {
         }
     }
 
-    func keep(_ statement: PreparedStatement, text: String, keyspace: String?) {
+    func insert(_ statement: PreparedStatement, text: String, keyspace: String?) {
         state.withLock { state in
             state.useCount += 1
             state.entries[Key(text: text, keyspace: keyspace)] = Entry(statement: statement, lastUse: state.useCount)

@@ -18,7 +18,7 @@ extension Row {
             if type is any CQLDecodable.Type { return try decoder.singleValueContainer().decode(type) }
             return try Value(from: decoder)
         } catch let error as DecodingError {
-            throw error.inWords
+            throw error.clientError
         }
     }
 }
@@ -49,7 +49,7 @@ struct RowDecoder: Decoder {
 
 extension DecodingError {
     /// Converts an error from a type's own decoding, such as an enumeration's, to a `ClientError`.
-    fileprivate var inWords: ClientError {
+    fileprivate var clientError: ClientError {
         switch self {
         case .typeMismatch(_, let context), .valueNotFound(_, let context), .keyNotFound(_, let context),
             .dataCorrupted(let context):

@@ -8,14 +8,14 @@ struct ValuePart {
     let type: CQLType
     private let body: [UInt8]
     /// Nil for null.
-    private let place: Range<Int>?
+    private let range: Range<Int>?
 
     /// Creates the value of a row's column. The index must be valid.
     init(_ row: Row, _ index: Int) {
         self.type = row.columns[index].type
         self.body = row.body
         let value: WireValue = row.values[index]
-        self.place = value.hasBytes ? value.offset..<(value.offset + value.byteCount) : nil
+        self.range = value.hasBytes ? value.offset..<(value.offset + value.byteCount) : nil
     }
 
     /// Creates a nested part by copying its bytes.
@@ -23,29 +23,29 @@ struct ValuePart {
         self.type = type
         if let bytes {
             self.body = [UInt8](copying: bytes)
-            self.place = 0..<bytes.byteCount
+            self.range = 0..<bytes.byteCount
         } else {
             self.body = []
-            self.place = nil
+            self.range = nil
         }
     }
 
-    var isNull: Bool { place == nil }
+    var isNull: Bool { range == nil }
 
     /// Reads a `CQLDecodable` type directly; any other type decodes itself through a `PartDecoder`.
     func decode<Value: Decodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
         guard let direct = wanted as? any CQLDecodable.Type else {
             return try Value(from: PartDecoder(part: self, codingPath: path))
         }
-        guard let value = try read(direct, at: path) as? Value else { throw refusal("\(wanted)", at: path) }
+        guard let value = try read(direct, at: path) as? Value else { throw typeMismatch("\(wanted)", at: path) }
         return value
     }
 
     private func read<Value: CQLDecodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
         do {
-            if let place { return try Value(cqlBytes: body.span.bytes.extracting(place), type: type) }
+            if let range { return try Value(cqlBytes: body.span.bytes.extracting(range), type: type) }
             // Servers store no cells for an empty collection, and send null.
-            guard type.isCollection else { throw refusal("\(wanted)", at: path) }
+            guard type.isCollection else { throw typeMismatch("\(wanted)", at: path) }
             let empty: [UInt8] = [0, 0, 0, 0]
             return try Value(cqlBytes: empty.span.bytes, type: type)
         } catch let ClientError.invalidValue(reason) where !isNull {
@@ -54,7 +54,7 @@ struct ValuePart {
     }
 
     /// Returns the error for a value that cannot be read as the requested type.
-    func refusal(_ wanted: String, at path: [any CodingKey]) -> ClientError {
+    func typeMismatch(_ wanted: String, at path: [any CodingKey]) -> ClientError {
         let found: String = isNull ? "null, of type \(type.cqlName)," : "a value of type \(type.cqlName)"
         return .invalidValue("column \(PartKey.text(path)): \(found) cannot be read as \(wanted)")
     }
@@ -70,13 +70,13 @@ struct ValuePart {
                 try entries[index].read(String.self, at: path)
             }
             return (keys, stride(from: 1, to: entries.count, by: 2).map { entries[$0] })
-        default: throw refusal("a keyed structure", at: path)
+        default: throw typeMismatch("a keyed structure", at: path)
         }
     }
 
     /// Returns the elements of a collection, a vector or a tuple. For a map, keys and values alternate.
     func elements(at path: [any CodingKey]) throws -> [ValuePart] {
-        if isNull, !type.isCollection { throw refusal("sequence", at: path) }
+        if isNull, !type.isCollection { throw typeMismatch("sequence", at: path) }
         var parts: [ValuePart] = []
         do {
             switch type {
@@ -94,7 +94,7 @@ struct ValuePart {
                     bytes, elementByteCount: element.vectorElementByteCount ?? 0, dimension: dimension)
                 while let part = try reader.next() { parts.append(ValuePart(part, type: element)) }
             case .tuple(let types): return try fields(types, at: path)
-            default: throw refusal("sequence", at: path)
+            default: throw typeMismatch("sequence", at: path)
             }
         } catch is DecodingError {
             throw ClientError.malformedResponse("the value of column \(PartKey.text(path)) ends early")
@@ -104,7 +104,7 @@ struct ValuePart {
 
     private var bytes: RawSpan {
         @_lifetime(borrow self)
-        get { body.span.bytes.extracting(place ?? 0..<0) }
+        get { body.span.bytes.extracting(range ?? 0..<0) }
     }
 
     private func fields(_ types: [CQLType], at path: [any CodingKey]) throws -> [ValuePart] {

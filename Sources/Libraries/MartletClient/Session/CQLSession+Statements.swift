@@ -72,8 +72,8 @@ extension CQLSession {
 
     private func content(of statement: CQLStatement) async throws -> SessionRequest.Content {
         if statement.values.isEmpty { return .text(statement.text, values: []) }
-        try statement.checkThatValuesMayStand()
+        try statement.checkAllowsBindValues()
         let prepared = try await prepared(statement.text)
-        return .prepared(prepared, values: try statement.marked(for: prepared.markers.columns))
+        return .prepared(prepared, values: try statement.boundValues(for: prepared.markers.columns))
     }
 }

@@ -41,7 +41,7 @@ extension CQLSession {
                 let failure: TransactionFailure = TransactionFailure(error)
                 mayBeApplied = mayBeApplied || failure == .unknown
                 let elapsed: Duration = .nanoseconds(host.time.monotonicNanoseconds &- start)
-                if failure == .refused || isClosed || elapsed + pause >= retryingFor {
+                if failure == .permanent || isClosed || elapsed + pause >= retryingFor {
                     throw mayBeApplied ? TransactionOutcomeUnknown(id: id, cause: error) : error
                 }
             }
@@ -54,7 +54,7 @@ extension CQLSession {
 /// Classifies the error of one attempt.
 private enum TransactionFailure {
     /// The attempt had no effect, and a retry would fail too.
-    case refused
+    case permanent
     case transient
     case unknown
 
@@ -64,14 +64,14 @@ private enum TransactionFailure {
         case let error as NoNodeAvailable:
             self = error.attempts.contains { TransactionFailure($0.error) == .unknown } ? .unknown : .transient
         case ClientError.unreachable, ClientError.noHosts, ClientError.tooManyRequests: self = .transient
-        case ClientError.wrongValueCount, ClientError.invalidValue, is EncodingError: self = .refused
+        case ClientError.wrongValueCount, ClientError.invalidValue, is EncodingError: self = .permanent
         default: self = .unknown
         }
     }
 
     private init(server error: CQLError) {
         switch error {
-        case .invalid, .syntaxError, .unauthorized, .functionFailure, .badCredentials: self = .refused
+        case .invalid, .syntaxError, .unauthorized, .functionFailure, .badCredentials: self = .permanent
         case .unavailable, .overloaded, .isBootstrapping: self = .transient
         // Before protocol v5, only the message distinguishes these from an unknown outcome.
         case .writeTimeout, .writeFailure:

@@ -4,7 +4,7 @@ import Environment
 
 /// A contact point as users write it: `node1`, `node1:9042`, `10.0.0.1`, `[::1]:9042`, `::1`.
 struct ContactPoint: Equatable {
-    static let standardPort: UInt16 = 9_042
+    static let defaultPort: UInt16 = 9_042
 
     let host: String
     let port: UInt16
@@ -30,7 +30,7 @@ struct ContactPoint: Equatable {
             guard let number = UInt16(port), number > 0 else { throw refusal }
             self.port = number
         } else {
-            self.port = ContactPoint.standardPort
+            self.port = ContactPoint.defaultPort
         }
         self.host = String(host)
     }

@@ -20,7 +20,7 @@ struct ConnectionLog: Sendable {
             logger.warning(
                 "Cannot connect to a node, will try again",
                 metadata: ["server.address": "\(address)", "error": "\(error)", "pause": "\(pause)"])
-        case .clusterUnknown(let error, let pause):
+        case .topologyUnavailable(let error, let pause):
             logger.warning(
                 "No node of the cluster answers, will try again",
                 metadata: ["error": "\(error)", "pause": "\(pause)"])

@@ -21,7 +21,7 @@ struct RequestSummary: Equatable {
             maxSplits: RequestSummary.wordLimit, omittingEmptySubsequences: true
         ) { $0.isWhitespace || $0 == "(" || $0 == ";" }
         self.operation = words.first?.uppercased() ?? ""
-        let place: Int? = words.firstIndex { RequestSummary.heralds.contains($0.lowercased()) }
+        let place: Int? = words.firstIndex { RequestSummary.targetKeywords.contains($0.lowercased()) }
         let fillers: Set<String> = ["if", "not", "exists"]
         self.target = place.flatMap { words[($0 + 1)...].first { !fillers.contains($0.lowercased()) } }
             .map { String($0.prefix(RequestSummary.targetLimit)) }
@@ -31,7 +31,7 @@ struct RequestSummary: Equatable {
     var name: String { target.map { "\(operation) \($0)" } ?? operation }
 
     /// The keywords that precede a statement's target.
-    private static let heralds: Set<String> = ["from", "into", "update", "table", "keyspace", "truncate", "use", "on"]
+    private static let targetKeywords: Set<String> = ["from", "into", "update", "table", "keyspace", "truncate", "use", "on"]
     /// Only this many words are searched for the target, which covers any practical select list.
     private static let wordLimit: Int = 200
     private static let targetLimit: Int = 100

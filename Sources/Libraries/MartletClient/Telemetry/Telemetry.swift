@@ -82,7 +82,7 @@ struct Telemetry: RequestObserver {
         // A statement without markers may contain sensitive literals.
         case .text(_, let values) where values.isEmpty: break
         case .text(let text, _): attributes["db.query.text"] = text
-        case .prepared(let statement, _): attributes["db.query.text"] = StatementSecrets.hidden(statement.text)
+        case .prepared(let statement, _): attributes["db.query.text"] = StatementSecrets.redacted(statement.text)
         case .batch(let statements, _): attributes["db.operation.batch.size"] = statements.count
         }
     }

@@ -16,7 +16,7 @@ struct EncodedValue: CQLEncodable {
             throw ClientError.invalidValue("a \(Swift.type(of: value)) needs a marker whose type is known")
         }
         let encoder = PartEncoder(type: type, codingPath: [])
-        try encoder.take(value)
+        try encoder.encodeValue(value)
         return try encoder.bytes().map { .bytes($0) } ?? .null
     }
 }
@@ -45,12 +45,12 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
     }
 
     /// Encodes a `CQLEncodable` value directly; any other value encodes itself into this encoder.
-    func take(_ value: some Encodable) throws {
+    func encodeValue(_ value: some Encodable) throws {
         guard let direct = value as? any CQLEncodable else { return try value.encode(to: self) }
         switch try direct.boundValue(as: type) {
         case .bytes(let bytes): content = .bytes(bytes)
         case .null: content = .null
-        case .unset: throw refusal("an unset value")
+        case .unset: throw typeMismatch("an unset value")
         }
     }
 
@@ -66,7 +66,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         case (.named(let parts), .map(let keyType, _, _)):
             let entries = try parts.map { name, part in
                 guard case .bytes(let key) = try name.boundValue(as: keyType) else {
-                    throw refusal("the key '\(name)'")
+                    throw typeMismatch("the key '\(name)'")
                 }
                 return (key: key, value: try part.element())
             }
@@ -75,26 +75,26 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         case (.ordered(let parts), .set(let element, _)):
             return CollectionValue.set(try parts.map { try $0.element() }, of: element)
         case (.ordered(let parts), .vector(let element, let dimension)):
-            guard parts.count == dimension else { throw refusal("\(parts.count) elements") }
+            guard parts.count == dimension else { throw typeMismatch("\(parts.count) elements") }
             return try CollectionValue.vector(try parts.map { try $0.element() }, of: element)
         case (.ordered(let parts), .tuple(let types)):
-            guard parts.count == types.count else { throw refusal("\(parts.count) fields") }
+            guard parts.count == types.count else { throw typeMismatch("\(parts.count) fields") }
             return CollectionValue.tuple(try parts.map { try $0.bytes() })
         case (.ordered(let parts), .map(let keyType, _, _)):
             let entries = try stride(from: 0, to: parts.count - 1, by: 2).map { index in
                 (key: try parts[index].element(), value: try parts[index + 1].element())
             }
             return CollectionValue.map(entries, keyType: keyType)
-        default: throw refusal("a value with parts")
+        default: throw typeMismatch("a value with parts")
         }
     }
 
     private func element() throws -> [UInt8] {
-        guard let bytes = try bytes() else { throw refusal("null in a collection") }
+        guard let bytes = try bytes() else { throw typeMismatch("null in a collection") }
         return bytes
     }
 
-    func refusal(_ given: String) -> ClientError {
+    func typeMismatch(_ given: String) -> ClientError {
         let place: String = codingPath.isEmpty ? "" : " at \(PartKey.text(codingPath))"
         return .invalidValue("\(given)\(place) is not a value of type \(type.cqlName)")
     }
@@ -140,7 +140,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
             else { throw ClientError.invalidValue("the type \(type.cqlName) has no field '\(property)'") }
             return (names[index], definition.fieldTypes[index])
         case .map(_, let value, _): return (property, value)
-        default: throw refusal("a keyed structure")
+        default: throw typeMismatch("a keyed structure")
         }
     }
 
@@ -149,7 +149,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         case .list(let element, _), .set(let element, _), .vector(let element, _): return element
         case .map(let key, let value, _): return index.isMultiple(of: 2) ? key : value
         case .tuple(let types) where index < types.count: return types[index]
-        default: throw refusal("a sequence")
+        default: throw typeMismatch("a sequence")
         }
     }
 
@@ -169,10 +169,10 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
 
     func encodeNil() { content = .null }
 
-    func encode(_ value: some Encodable) throws { try take(value) }
+    func encode(_ value: some Encodable) throws { try encodeValue(value) }
 
     // The standard library's default for `Int128` throws.
-    func encode(_ value: Int128) throws { try take(value) }
+    func encode(_ value: Int128) throws { try encodeValue(value) }
 }
 
 /// Encodes the properties of a structure.
@@ -182,9 +182,9 @@ private struct NamedValues<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     func encodeNil(forKey key: Key) throws { try encoder.addPart(named: key).encodeNil() }
 
-    func encode(_ value: some Encodable, forKey key: Key) throws { try encoder.addPart(named: key).take(value) }
+    func encode(_ value: some Encodable, forKey key: Key) throws { try encoder.addPart(named: key).encodeValue(value) }
 
-    func encode(_ value: Int128, forKey key: Key) throws { try encoder.addPart(named: key).take(value) }
+    func encode(_ value: Int128, forKey key: Key) throws { try encoder.addPart(named: key).encodeValue(value) }
 
     func nestedContainer<Nested: CodingKey>(
         keyedBy type: Nested.Type, forKey key: Key
@@ -211,9 +211,9 @@ private struct OrderedValues: UnkeyedEncodingContainer {
 
     func encodeNil() throws { try encoder.addPart().encodeNil() }
 
-    func encode(_ value: some Encodable) throws { try encoder.addPart().take(value) }
+    func encode(_ value: some Encodable) throws { try encoder.addPart().encodeValue(value) }
 
-    func encode(_ value: Int128) throws { try encoder.addPart().take(value) }
+    func encode(_ value: Int128) throws { try encoder.addPart().encodeValue(value) }
 
     func nestedContainer<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
         superEncoder().container(keyedBy: type)

@@ -75,15 +75,15 @@ private struct OutlineScan {
             case ")": (before, offset) = (.closing, start &+ 1)
             case ".", "*", ";": (before, offset) = (.other, start &+ 1)
             case "\"":
-                guard passQuoted() else { return nil }
+                guard skipQuoted() else { return nil }
                 before = .other
             default:
-                let gap: StatementOutline.Gap? = passValue()
+                let gap: StatementOutline.Gap? = scanValue()
                 if gap == nil, Lexer.isLetter(bytes[start]) {
                     before = .word
                     continue
                 }
-                let isApart: Bool = before == .opening || before == .word && Lexer.isBlank(byte(start &- 1))
+                let isApart: Bool = before == .opening || before == .word && Lexer.isWhitespace(byte(start &- 1))
                 guard gap != nil, isApart, isAtEndOfValue else { return nil }
                 before = .closing
                 return (gap, start)
@@ -99,14 +99,14 @@ private struct OutlineScan {
     private var isAtEndOfValue: Bool {
         switch Unicode.Scalar(byte(offset)) {
         case ",", ")", ";": true
-        default: offset == bytes.count || Lexer.isBlank(byte(offset))
+        default: offset == bytes.count || Lexer.isWhitespace(byte(offset))
         }
     }
 
     /// Skips matching bytes, and returns whether there were any.
     @inline(__always)
     @discardableResult
-    private mutating func pass(while matches: (UInt8) -> Bool) -> Bool {
+    private mutating func skip(while matches: (UInt8) -> Bool) -> Bool {
         let bytes: UnsafeRawBufferPointer = self.bytes
         var end: Int = offset
         while end < bytes.count, matches(bytes[end]) { end &+= 1 }
@@ -115,7 +115,7 @@ private struct OutlineScan {
     }
 
     /// Skips a value. Returns nil for a word that is not a value, and for unsupported syntax.
-    private mutating func passValue() -> StatementOutline.Gap? {
+    private mutating func scanValue() -> StatementOutline.Gap? {
         let start: Int = offset
         let first: UInt8 = bytes[start]
         if byte(start &+ 8) == UInt8(ascii: "-"), Lexer.isUUID(bytes, at: start) {
@@ -123,7 +123,7 @@ private struct OutlineScan {
             return .constant(.uuid, start..<offset)
         }
         if Lexer.isLetter(first) {
-            pass { Lexer.isWordByte($0) }
+            skip { Lexer.isWordByte($0) }
             guard before == .opening else { return nil }
             if spells("null", from: start) { return .null }
             return spells("true", from: start) || spells("false", from: start)
@@ -133,36 +133,36 @@ private struct OutlineScan {
         case "?":
             offset &+= 1
             return .marker
-        case "'": return passQuoted() ? .constant(.string, (start &+ 1)..<(offset &- 1)) : nil
+        case "'": return skipQuoted() ? .constant(.string, (start &+ 1)..<(offset &- 1)) : nil
         case "0" where byte(start &+ 1) | 0x20 == UInt8(ascii: "x"):
             offset &+= 2
-            pass { $0 &- 48 < 10 || ($0 | 0x20) &- 97 < 6 }
+            skip { $0 &- 48 < 10 || ($0 | 0x20) &- 97 < 6 }
             return .constant(.hexadecimal, (start &+ 2)..<offset)
-        default: return passNumber().map { .constant($0, start..<offset) }
+        default: return scanNumber().map { .constant($0, start..<offset) }
         }
     }
 
-    private mutating func passNumber() -> LiteralKind? {
+    private mutating func scanNumber() -> LiteralKind? {
         if byte(offset) == UInt8(ascii: "-") { offset &+= 1 }
-        guard pass(while: { Lexer.isDigit($0) }) else { return nil }
+        guard skip(while: { Lexer.isDigit($0) }) else { return nil }
         let whole: Int = offset
         if byte(offset) == UInt8(ascii: ".") {
             offset &+= 1
-            pass { Lexer.isDigit($0) }
+            skip { Lexer.isDigit($0) }
         }
         if byte(offset) | 0x20 == UInt8(ascii: "e") {
             offset &+= byte(offset &+ 1) == UInt8(ascii: "-") || byte(offset &+ 1) == UInt8(ascii: "+") ? 2 : 1
-            guard pass(while: { Lexer.isDigit($0) }) else { return nil }
+            guard skip(while: { Lexer.isDigit($0) }) else { return nil }
         }
         return offset == whole ? .integer : .float
     }
 
     /// Skips quoted text. Returns false if it is unterminated.
-    private mutating func passQuoted() -> Bool {
+    private mutating func skipQuoted() -> Bool {
         let quote: UInt8 = bytes[offset]
         repeat {
             offset &+= 1
-            pass { $0 != quote }
+            skip { $0 != quote }
             guard offset < bytes.count else { return false }
             offset &+= 1
         } while byte(offset) == quote

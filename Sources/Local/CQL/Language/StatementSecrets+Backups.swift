@@ -1,7 +1,7 @@
 /// Backup statements accept no credentials, but those of other databases do, so users will put credentials in them.
 extension StatementSecrets {
     /// Whether a URL has a user, a password or a query. A secret key may contain slashes, so any `@` counts.
-    package static func areIn(url: String) -> Bool {
+    package static func containsSecrets(url: String) -> Bool {
         if url.utf8.contains(UInt8(ascii: "?")) { return true }
         if url.hasPrefix("file:///") { return false }
         if url.utf8.contains(UInt8(ascii: "@")) { return true }
@@ -29,14 +29,14 @@ extension StatementSecrets {
             case .rightBrace: isInReplication = false
             case .colon: isSecret = !isInReplication  // a URL without quotes
             case .invalid: isSecret = true
-            case .quotedName: isSecret = areIn(url: word(index))
+            case .quotedName: isSecret = containsSecrets(url: word(index))
             case .string, .dollarString:
                 let content: String = word(index).filter { $0 != "'" && $0 != "$" }
                 let isExpected: Bool =
                     isInReplication
                     ? before != ":" || word(index - 2) == "'class'" || Int(content) != nil
                     : ["to", "from", "in", "of", "backup", "job", "="].contains(before) || content.contains("://")
-                isSecret = !isExpected || areIn(url: content)
+                isSecret = !isExpected || containsSecrets(url: content)
             default: break
             }
             if isSecret { return Int(lexemes[index - 1].end) }

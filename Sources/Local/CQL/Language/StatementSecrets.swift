@@ -8,19 +8,19 @@ package enum StatementSecrets {
     package static let mask = "*******"
 
     /// Returns the redacted text.
-    package static func hidden(_ text: String) -> String { withoutSecrets(text) ?? text }
+    package static func redacted(_ text: String) -> String { withoutSecrets(text) ?? text }
 
-    /// Whether `hidden` would redact anything.
-    package static func areIn(_ text: String) -> Bool { withoutSecrets(text) != nil }
+    /// Whether `redacted` would redact anything.
+    package static func containsSecrets(_ text: String) -> Bool { withoutSecrets(text) != nil }
 
     /// Whether any statement of a script contains a secret.
-    package static func areIn(script: String) -> Bool {
+    package static func containsSecrets(script: String) -> Bool {
         var splitter = StatementSplitter()
         splitter.append(script)
         while let piece = splitter.next() {
-            if areIn(piece.text) { return true }
+            if containsSecrets(piece.text) { return true }
         }
-        return splitter.takeRemainder().map { areIn($0.text) } ?? false
+        return splitter.takeRemainder().map { containsSecrets($0.text) } ?? false
     }
 
     /// Returns the redacted text, or nil if it has no secrets.
@@ -50,7 +50,7 @@ package enum StatementSecrets {
 
     private static func beginsHarmlessly(_ bytes: [UInt8]) -> Bool {
         var start = 0
-        while let end = Lexer.hiddenEnd(in: bytes, at: start), end > start, end <= bytes.count { start = end }
+        while let end = Lexer.triviaEnd(in: bytes, at: start), end > start, end <= bytes.count { start = end }
         var end = start
         while end < bytes.count, end - start <= 8, Lexer.isLetter(bytes[end]) { end += 1 }
         return harmlessWords.contains(String(decoding: bytes[start..<end], as: UTF8.self).lowercased())
@@ -67,7 +67,7 @@ package enum StatementSecrets {
     }
 
     /// The keywords that follow CREATE or ALTER in statements that are not about roles.
-    private static let otherThings: Set<Keyword> = [
+    private static let nonRoleKeywords: Set<Keyword> = [
         .keyspace, .schema, .table, .type, .index, .custom, .materialized, .function, .aggregate, .trigger, .or,
     ]
 
@@ -81,7 +81,7 @@ package enum StatementSecrets {
         if isStrict {
             guard definesAny, isRole else { return nil }
         } else {
-            let isOther: Bool = lexemes[1].keyword.map(otherThings.contains) ?? false
+            let isOther: Bool = lexemes[1].keyword.map(nonRoleKeywords.contains) ?? false
             guard isRole || definesAny && !isOther else { return nil }
         }
         var index = 2
@@ -100,7 +100,7 @@ package enum StatementSecrets {
         for (index, lexeme) in lexemes.enumerated() {
             let gap: ArraySlice<UInt8> = lexer.bytes[end..<Int(lexeme.start)]
             end = Int(lexeme.end)
-            if gap.allSatisfy(Lexer.isBlank) {
+            if gap.allSatisfy(Lexer.isWhitespace) {
                 shown += gap
             } else {
                 if index > 0, lexeme.kind != .end { shown.append(UInt8(ascii: " ")) }

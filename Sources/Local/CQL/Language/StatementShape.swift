@@ -5,7 +5,7 @@ package enum StatementShape {
     ///
     /// - Parameter byteLimit: the size that the result is truncated to.
     package static func of(_ text: String, byteLimit: Int = 1_000) -> String {
-        let lexer = Lexer(Array(StatementSecrets.hidden(text).utf8.prefix(byteLimit * 4)))
+        let lexer = Lexer(Array(StatementSecrets.redacted(text).utf8.prefix(byteLimit * 4)))
         var shown: [UInt8] = []
         var end = 0
         // Omit invalid input, which may be an unterminated value.

@@ -37,7 +37,7 @@ package struct StatementSplitter {
     private var consumedCount = 0
     /// The index in `bytes` of the next byte to scan.
     private var offset = 0
-    private var place: Place = .code
+    private var scanState: Place = .code
     private var wordStart = 0
     /// The start of the current statement. Nil while there have been only whitespace and comments.
     private var start: Int?
@@ -55,7 +55,7 @@ package struct StatementSplitter {
     }
 
     package mutating func append(_ text: String) {
-        forgetConsumed()
+        discardConsumed()
         bytes.append(contentsOf: text.utf8)
     }
 
@@ -73,12 +73,12 @@ package struct StatementSplitter {
     package mutating func takeRemainder() -> Piece? {
         guard let start = start ?? (offset < bytes.count ? offset : nil) else { return nil }
         var end = bytes.count
-        while end > start, Lexer.isBlank(bytes[end - 1]) { end -= 1 }
-        return take(start..<end, consuming: bytes.count)
+        while end > start, Lexer.isWhitespace(bytes[end - 1]) { end -= 1 }
+        return emitPiece(start..<end, consuming: bytes.count)
     }
 
     package var remainder: Remainder {
-        switch place {
+        switch scanState {
         case .string: return .string
         case .quotedName: return .quotedName
         case .dollarString: return .dollarString
@@ -90,7 +90,7 @@ package struct StatementSplitter {
     }
 
     private func needsSuccessor(_ byte: UInt8) -> Bool {
-        switch place {
+        switch scanState {
         case .code, .word:
             byte == UInt8(ascii: "-") || byte == UInt8(ascii: "/") || byte == UInt8(ascii: "$")
         case .dollarString: byte == UInt8(ascii: "$")
@@ -103,32 +103,32 @@ package struct StatementSplitter {
     private mutating func step() -> Piece? {
         let byte = bytes[offset]
         let following: UInt8 = offset + 1 < bytes.count ? bytes[offset + 1] : 0
-        switch place {
+        switch scanState {
         case .code: return stepInCode(byte, following)
         case .word:
             if Lexer.isWordByte(byte) {
                 offset += 1
             } else {
                 batch.sawWord(bytes[wordStart..<offset])
-                place = .code
+                scanState = .code
             }
         case .string:
             // For splitting, a doubled quote is equivalent to ending one string and starting another.
-            if byte == UInt8(ascii: "'") { place = .code }
+            if byte == UInt8(ascii: "'") { scanState = .code }
             offset += 1
         case .quotedName:
-            if byte == UInt8(ascii: "\"") { place = .code }
+            if byte == UInt8(ascii: "\"") { scanState = .code }
             offset += 1
         case .dollarString:
             let isEnd = byte == UInt8(ascii: "$") && following == UInt8(ascii: "$")
-            if isEnd { place = .code }
+            if isEnd { scanState = .code }
             offset += isEnd ? 2 : 1
         case .lineComment:
-            if byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") { place = .code }
+            if byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") { scanState = .code }
             offset += 1
         case .blockComment:
             let isEnd = byte == UInt8(ascii: "*") && following == UInt8(ascii: "/")
-            if isEnd { place = .code }
+            if isEnd { scanState = .code }
             offset += isEnd ? 2 : 1
         }
         return nil
@@ -136,17 +136,17 @@ package struct StatementSplitter {
 
     private mutating func stepInCode(_ byte: UInt8, _ following: UInt8) -> Piece? {
         let pair = (byte, following)
-        if Lexer.isBlank(byte) {
+        if Lexer.isWhitespace(byte) {
             offset += 1
             return nil
         }
         if pair == (UInt8(ascii: "-"), UInt8(ascii: "-")) || pair == (UInt8(ascii: "/"), UInt8(ascii: "/")) {
-            place = .lineComment
+            scanState = .lineComment
             offset += 2
             return nil
         }
         if pair == (UInt8(ascii: "/"), UInt8(ascii: "*")) {
-            place = .blockComment
+            scanState = .blockComment
             offset += 2
             return nil
         }
@@ -154,13 +154,13 @@ package struct StatementSplitter {
         if start == nil { start = offset }
         if Lexer.isLetter(byte) {
             wordStart = offset
-            place = .word
+            scanState = .word
         } else if byte == UInt8(ascii: "'") {
-            place = .string
+            scanState = .string
         } else if byte == UInt8(ascii: "\"") {
-            place = .quotedName
+            scanState = .quotedName
         } else if pair == (UInt8(ascii: "$"), UInt8(ascii: "$")) {
-            place = .dollarString
+            scanState = .dollarString
             offset += 1
         }
         batch.sawSymbol(byte)
@@ -174,11 +174,11 @@ package struct StatementSplitter {
         offset += 1
         batch.sawSymbol(UInt8(ascii: ";"))
         guard let start, !batch.isOpen else { return nil }
-        return take(start..<semicolon, consuming: offset)
+        return emitPiece(start..<semicolon, consuming: offset)
     }
 
     /// Discards consumed bytes once they fill half of the buffer, so that each byte is moved only a few times.
-    private mutating func forgetConsumed() {
+    private mutating func discardConsumed() {
         guard consumedCount > 0, consumedCount * 2 >= bytes.count else { return }
         bytes.removeSubrange(..<consumedCount)
         base += consumedCount
@@ -188,13 +188,13 @@ package struct StatementSplitter {
         consumedCount = 0
     }
 
-    private mutating func take(_ range: Range<Int>, consuming end: Int) -> Piece {
+    private mutating func emitPiece(_ range: Range<Int>, consuming end: Int) -> Piece {
         let text = String(decoding: bytes[range], as: UTF8.self)
         let piece = Piece(text: text, range: base + range.lowerBound..<base + range.upperBound)
         consumedCount = end
         offset = end
         start = nil
-        place = .code
+        scanState = .code
         batch = BatchProgress()
         return piece
     }

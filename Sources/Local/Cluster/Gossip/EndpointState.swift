@@ -26,9 +26,9 @@ package struct ApplicationState: RawRepresentable, Hashable, Comparable, Sendabl
     package static let diskUsage = ApplicationState(rawValue: 19)
     /// The epoch of the metadata that the node has applied.
     package static let metadataEpoch = ApplicationState(rawValue: 128)
-    /// What the node currently cannot do (`NodeCondition`).
+    /// What the node currently cannot do (`NodeHealth`).
     package static let condition = ApplicationState(rawValue: 129)
-    /// The newest format version that the node supports (`Formats`).
+    /// The newest format version that the node supports (`FormatVersion`).
     package static let formats = ApplicationState(rawValue: 130)
     /// The node's Martlet release. `releaseVersion` is the Cassandra version that drivers see.
     package static let martletRelease = ApplicationState(rawValue: 131)

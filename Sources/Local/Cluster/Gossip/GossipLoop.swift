@@ -1,7 +1,7 @@
 package import Environment
 internal import Primitives
 
-/// Runs the gossip protocol and carries out the decisions of `GossipState` and `PeerWatch`.
+/// Runs the gossip protocol and carries out the decisions of `GossipState` and `FailureDetector`.
 ///
 /// Every second it updates the heartbeat and gossips with one live member, sometimes with a down member and sometimes
 /// with a seed. Every half second it checks for members that have been silent for too long.
@@ -14,7 +14,7 @@ package final class GossipLoop: @unchecked Sendable {
         /// `phi_convict_threshold`.
         package var phiThreshold: Double = 8
         /// The timeout of an exchange or a ping.
-        package var answerTimeout: Duration = .seconds(1)
+        package var responseTimeout: Duration = .seconds(1)
 
         package init() {}
     }
@@ -25,12 +25,12 @@ package final class GossipLoop: @unchecked Sendable {
         package var failedExchanges = 0
         package var refusedGenerations = 0
         package var malformedMessages = 0
-        package var strangersRefused = 0
+        package var rejectedNonMembers = 0
     }
 
     /// Rejection codes: the sender is not a member, or gossip is stopped on this node.
-    private static let refusesStranger: UInt16 = 1
-    private static let refusesWhileStopped: UInt16 = 2
+    private static let notAMemberCode: UInt16 = 1
+    private static let gossipStoppedCode: UInt16 = 2
     private static let halfRound: Duration = .milliseconds(500)
     /// The number of attempts to announce a shutdown, and the timeout of each. Their product bounds the time to stop.
     private static let goodbyeCount = 3
@@ -46,7 +46,7 @@ package final class GossipLoop: @unchecked Sendable {
     private let startedAt: UInt64
 
     private var state: GossipState
-    private var watch: PeerWatch
+    private var watch: FailureDetector
     private var generator: SeededGenerator
     /// Sorted. Excludes the local node and nodes that have left.
     private var peers: [NodeID] = []
@@ -72,7 +72,7 @@ package final class GossipLoop: @unchecked Sendable {
         self.settings = settings
         self.startedAt = host.time.monotonicNanoseconds
         self.state = GossipState(local: local, generation: generation)
-        self.watch = PeerWatch(phiThreshold: settings.phiThreshold)
+        self.watch = FailureDetector(phiThreshold: settings.phiThreshold)
         self.generator = SeededGenerator(seed: host.entropy.next())
         register()
     }
@@ -88,7 +88,7 @@ package final class GossipLoop: @unchecked Sendable {
             peers = Set(present.map(\.id)).sorted()
             seeds = Set(present.filter { seedAddresses.contains($0.internode) }.map(\.id)).sorted()
             state.setMembers(peers)
-            let actions: [PeerWatch.Action] = watch.setPeers(peers)
+            let actions: [FailureDetector.Action] = watch.setPeers(peers)
             carryOut(actions)
         }
     }
@@ -150,7 +150,7 @@ package final class GossipLoop: @unchecked Sendable {
     }
 
     /// Returns the failure detector's view of every peer, sorted by ID (`nodetool failuredetector`).
-    package func health() async -> [PeerWatch.Health] {
+    package func health() async -> [FailureDetector.Health] {
         await loop.value { [self] in watch.health(at: time.monotonicNanoseconds) }
     }
 
@@ -158,7 +158,7 @@ package final class GossipLoop: @unchecked Sendable {
         await loop.value { [self] in counters }
     }
 
-    package func gossips() async -> Bool {
+    package func isGossipRunning() async -> Bool {
         await loop.value { [self] in isRunning }
     }
 
@@ -202,7 +202,7 @@ package final class GossipLoop: @unchecked Sendable {
         let syn: [UInt8] = message(digests: state.digests).bytes
         background.run("gossip exchange", on: loop) { [weak self, messenger, settings] in
             do {
-                let bytes = try await messenger.request(.gossipSyn, syn, to: id, timeout: settings.answerTimeout)
+                let bytes = try await messenger.request(.gossipSyn, syn, to: id, timeout: settings.responseTimeout)
                 self?.synAnswered(bytes, by: id)
             } catch {
                 self?.counters.failedExchanges += 1
@@ -222,7 +222,7 @@ package final class GossipLoop: @unchecked Sendable {
         let hello: [UInt8] = message(states: [state.own]).bytes
         background.run("hello", on: loop) { [weak self, messenger, settings] in
             do {
-                let bytes = try await messenger.request(.hello, hello, to: id, timeout: settings.answerTimeout)
+                let bytes = try await messenger.request(.hello, hello, to: id, timeout: settings.responseTimeout)
                 guard let self, let answer = decoded(bytes), isRunning else { return }
                 merge(answer.states, from: id)
                 carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
@@ -236,7 +236,7 @@ package final class GossipLoop: @unchecked Sendable {
         let question: [UInt8] = message().bytes
         background.run("ping", on: loop) { [weak self, messenger, settings] in
             do {
-                let bytes = try await messenger.request(.ping, question, to: id, timeout: settings.answerTimeout)
+                let bytes = try await messenger.request(.ping, question, to: id, timeout: settings.responseTimeout)
                 guard let self else { return }
                 guard let answer = decoded(bytes), isRunning else { return carryOut(watch.unanswered(id)) }
                 carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
@@ -264,17 +264,17 @@ package final class GossipLoop: @unchecked Sendable {
         let verbs: [Verb] = [.ping, .hello, .goodbye, .gossipSyn, .gossipAck]
         for verb in verbs {
             messenger.handle(verb) { [weak self] incoming in
-                guard let self else { throw Refusal(code: GossipLoop.refusesWhileStopped, reason: "stopped") }
+                guard let self else { throw Refusal(code: GossipLoop.gossipStoppedCode, reason: "stopped") }
                 return try answer(incoming)
             }
         }
     }
 
     private func answer(_ incoming: IncomingMessage) throws -> [UInt8] {
-        guard isRunning else { throw Refusal(code: GossipLoop.refusesWhileStopped, reason: "it does not gossip") }
+        guard isRunning else { throw Refusal(code: GossipLoop.gossipStoppedCode, reason: "it does not gossip") }
         guard peers.contains(incoming.sender) else {
-            counters.strangersRefused += 1
-            throw Refusal(code: GossipLoop.refusesStranger, reason: "the sender is not a member")
+            counters.rejectedNonMembers += 1
+            throw Refusal(code: GossipLoop.notAMemberCode, reason: "the sender is not a member")
         }
         let news: GossipMessage
         do throws(DecodingError) {
@@ -287,22 +287,22 @@ package final class GossipLoop: @unchecked Sendable {
         switch incoming.verb {
         case .gossipSyn:
             let answer: GossipState.Answer = state.answer(to: news.digests, nowSeconds: time.wallSeconds)
-            carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
+            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
             return message(digests: answer.wanted, states: answer.states).bytes
         case .gossipAck:
             merge(news.states, from: incoming.sender)
-            carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
+            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
             return []
         case .hello:
             merge(news.states, from: incoming.sender)
-            carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
+            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
             return message(states: [state.own]).bytes
         case .goodbye:
             merge(news.states.filter { $0.id == incoming.sender }, from: incoming.sender)
             carryOut(watch.stopped(incoming.sender, news.heartbeat))
             return message().bytes
         default:
-            carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
+            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
             return message().bytes
         }
     }
@@ -341,7 +341,7 @@ package final class GossipLoop: @unchecked Sendable {
         for event in state.merge(states, from: sender, nowSeconds: time.wallSeconds) {
             switch event {
             case .heartbeat(let id, let heartbeat):
-                carryOut(watch.heard(id, heartbeat, at: now))
+                carryOut(watch.heartbeatReceived(id, heartbeat, at: now))
             case .stopped(let id, let heartbeat):
                 carryOut(watch.stopped(id, heartbeat))
             case .refused:
@@ -353,7 +353,7 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    private func carryOut(_ actions: [PeerWatch.Action]) {
+    private func carryOut(_ actions: [FailureDetector.Action]) {
         for action in actions {
             switch action {
             case .ping(let id):

@@ -98,7 +98,7 @@ package struct GossipState: Sendable {
 
     /// Advances the local generation or version past a higher one that peers hold for this node. That happens when the
     /// stored generation was lost or the clock was set back, and the stale state would mask all new updates.
-    private mutating func passFormerSelf(generation: Int32, version: UInt32, nowSeconds: Int64) {
+    private mutating func supersedeStaleSelf(generation: Int32, version: UInt32, nowSeconds: Int64) {
         guard let index = index(of: local), !isTooFarAhead(generation, nowSeconds) else { return }
         let known: EndpointState = endpoints[index]
         if generation > known.heartbeat.generation, generation < .max {
@@ -130,7 +130,7 @@ package struct GossipState: Sendable {
         for digest in told where GossipState.contains(members, digest.id) && seen.last != digest.id {
             seen.append(digest.id)
             if digest.id == local {
-                passFormerSelf(generation: digest.generation, version: digest.version, nowSeconds: nowSeconds)
+                supersedeStaleSelf(generation: digest.generation, version: digest.version, nowSeconds: nowSeconds)
             }
             guard let known = self[digest.id] else {
                 answer.wanted.append(GossipDigest(id: digest.id, generation: 0, version: 0))
@@ -180,7 +180,7 @@ package struct GossipState: Sendable {
             if !isVouchedFor, isTooFarAhead(generation, nowSeconds) {
                 events.append(.refused(state.id, generation: generation))
             } else if state.id == local {
-                passFormerSelf(generation: generation, version: state.version, nowSeconds: nowSeconds)
+                supersedeStaleSelf(generation: generation, version: state.version, nowSeconds: nowSeconds)
             } else {
                 merge(state, &events)
             }
@@ -189,7 +189,7 @@ package struct GossipState: Sendable {
     }
 
     private mutating func merge(_ news: EndpointState, _ events: inout [Event]) {
-        let place: Int = GossipState.place(of: news.id, in: endpoints)
+        let place: Int = GossipState.insertionIndex(of: news.id, in: endpoints)
         let isKnown: Bool = place < endpoints.count && endpoints[place].id == news.id
         let former: EndpointState? = isKnown ? endpoints[place] : nil
         let isSameLife: Bool = former?.heartbeat.generation == news.heartbeat.generation
@@ -233,11 +233,11 @@ package struct GossipState: Sendable {
     }
 
     private func index(of id: NodeID) -> Int? {
-        let place: Int = GossipState.place(of: id, in: endpoints)
+        let place: Int = GossipState.insertionIndex(of: id, in: endpoints)
         return place < endpoints.count && endpoints[place].id == id ? place : nil
     }
 
-    private static func place(of id: NodeID, in endpoints: [EndpointState]) -> Int {
+    private static func insertionIndex(of id: NodeID, in endpoints: [EndpointState]) -> Int {
         var low = 0
         var high: Int = endpoints.count
         while low < high {

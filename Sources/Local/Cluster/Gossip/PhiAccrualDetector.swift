@@ -29,14 +29,14 @@ package struct PhiAccrualDetector: Sendable {
     package private(set) var newestBeat: UInt64
     /// The smallest offset between the local clock and the sender's, in the current and in the previous period.
     private var difference: Int64
-    private var formerDifference: Int64
+    private var previousDifference: Int64
     private var periodStart: UInt64
 
     package init(beat: UInt64, at now: UInt64) {
         self.arrivedAt = now
         self.newestBeat = beat
         self.difference = PhiAccrualDetector.difference(beat, now)
-        self.formerDifference = difference
+        self.previousDifference = difference
         self.periodStart = now
     }
 
@@ -49,7 +49,7 @@ package struct PhiAccrualDetector: Sendable {
         newestBeat = beat
         if now - periodStart >= PhiAccrualDetector.periodNanoseconds {
             periodStart = now
-            formerDifference = difference
+            previousDifference = difference
             difference = PhiAccrualDetector.difference(beat, now)
         } else {
             difference = min(difference, PhiAccrualDetector.difference(beat, now))
@@ -69,7 +69,7 @@ package struct PhiAccrualDetector: Sendable {
 
     /// Returns the time since the newest known heartbeat was created.
     package func ageNanoseconds(at now: UInt64) -> UInt64 {
-        let age: Int64 = PhiAccrualDetector.difference(newestBeat, now) &- min(difference, formerDifference)
+        let age: Int64 = PhiAccrualDetector.difference(newestBeat, now) &- min(difference, previousDifference)
         return age > 0 ? UInt64(age) : 0
     }
 

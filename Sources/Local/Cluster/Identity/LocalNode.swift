@@ -102,7 +102,7 @@ package struct LocalNodeFile: Sendable {
             node = try saved.restarted(with: settings, nowMicroseconds: now)
         } else if hasData {
             // Starting under a new identity would resurrect data that has been deleted in the meantime.
-            throw .damaged(path: record.path, reason: "it is missing, and there is data beside it")
+            throw .corrupt(path: record.path, reason: "it is missing, and there is data beside it")
         } else {
             node = LocalNode(settings, nowMicroseconds: now, entropy: entropy)
         }
@@ -116,7 +116,7 @@ package struct LocalNodeFile: Sendable {
         do throws(DecodingError) {
             return try LocalNodeFile.decode(payload)
         } catch {
-            throw .damaged(path: record.path, reason: "\(error)")
+            throw .corrupt(path: record.path, reason: "\(error)")
         }
     }
 

@@ -24,19 +24,19 @@ package enum InternodeEncryption: String, Sendable, CaseIterable {
 /// Decides which connections of a loop are encrypted.
 extension ShardMessages {
     private func mustEncrypt(with node: NodeID) -> Bool {
-        context.settings.encryption.covers(directory.places[context.identity.node], directory.places[node])
+        context.settings.encryption.covers(directory.locations[context.identity.node], directory.locations[node])
     }
 
     /// Returns the TLS configuration for the link's next connection, or nil for plaintext.
     func security(for link: PeerLink) -> (any TransportSecurity)? {
-        link.isAskedToEncrypt || mustEncrypt(with: link.peer) ? context.settings.callingSecurity : nil
+        link.isAskedToEncrypt || mustEncrypt(with: link.peer) ? context.settings.outboundSecurity : nil
     }
 
     /// Returns the reason to reject a plaintext connection, or nil if it is allowed.
     ///
     /// The peer's location follows from the ID that it claims. Any process that can reach the port can claim that ID.
-    func refusalOfPlain(_ hello: Hello) -> HandshakeRefusal? {
-        guard !context.settings.takesPlain, mustEncrypt(with: hello.sender) else { return nil }
+    func plaintextRefusal(_ hello: Hello) -> HandshakeRefusal? {
+        guard !context.settings.acceptsPlaintext, mustEncrypt(with: hello.sender) else { return nil }
         return HandshakeRefusal(
             code: HandshakeRefusal.notEncrypted,
             reason: "The node at \(hello.address) is not known to be exempt from internode encryption, and must use TLS"
@@ -49,7 +49,7 @@ extension PeerLink {
     /// That happens when the peer does not know this node yet or has a stricter setting. Queued messages stay queued.
     func encrypts(after refusal: HandshakeRefusal) -> Bool {
         guard refusal.code == HandshakeRefusal.notEncrypted, !isAskedToEncrypt,
-            shard.context.settings.callingSecurity != nil
+            shard.context.settings.outboundSecurity != nil
         else { return false }
         isAskedToEncrypt = true
         return true

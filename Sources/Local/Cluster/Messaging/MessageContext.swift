@@ -38,13 +38,13 @@ package struct MessageCallbacks: Sendable {
 /// Tracks members whose new address is not in the cluster metadata yet.
 struct MovedPeers {
     /// For each moved member: its recorded address when the move was noticed, and the observed address.
-    private var places: [NodeID: (known: SocketAddress, seen: SocketAddress)] = [:]
+    private var addresses: [NodeID: (known: SocketAddress, seen: SocketAddress)] = [:]
     private var members: [Member] = []
 
     /// Sets the members. An address that has changed in the metadata supersedes an observed one.
-    mutating func take(_ members: [Member]) -> [Member] {
+    mutating func update(_ members: [Member]) -> [Member] {
         self.members = members
-        places = places.filter { node, place in
+        addresses = addresses.filter { node, place in
             members.contains { $0.id == node && $0.internode == place.known }
         }
         return present
@@ -53,12 +53,12 @@ struct MovedPeers {
     /// Records a member's observed address. Returns the updated members, or nil if nothing changed.
     mutating func found(_ node: NodeID, at address: SocketAddress) -> [Member]? {
         guard let member = members.first(where: { $0.id == node }), member.state != .left,
-            (places[node]?.seen ?? member.internode) != address
+            (addresses[node]?.seen ?? member.internode) != address
         else { return nil }
         if member.internode == address {
-            places[node] = nil
+            addresses[node] = nil
         } else {
-            places[node] = (known: member.internode, seen: address)
+            addresses[node] = (known: member.internode, seen: address)
         }
         return present
     }
@@ -66,7 +66,7 @@ struct MovedPeers {
     private var present: [Member] {
         members.map { member in
             var member: Member = member
-            if let place = places[member.id] { member.internode = place.seen }
+            if let place = addresses[member.id] { member.internode = place.seen }
             return member
         }
     }
@@ -80,7 +80,7 @@ final class PeerDirectory: Sendable {
         let rack: String
     }
 
-    let places: [NodeID: Place]
+    let locations: [NodeID: Place]
 
     init(_ members: [Member]) {
         var places: [NodeID: Place] = [:]
@@ -88,7 +88,7 @@ final class PeerDirectory: Sendable {
             places[member.id] = Place(
                 address: member.internode, datacenter: member.datacenter, rack: member.rack)
         }
-        self.places = places
+        self.locations = places
     }
 }
 

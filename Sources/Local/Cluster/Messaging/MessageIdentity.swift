@@ -11,12 +11,12 @@ package struct MessageIdentity: Equatable, Sendable {
     /// Zero until the node knows its cluster.
     package var clusterID: UUID
     /// The format version that the cluster writes, and the newest that this node supports.
-    package var written: Formats
-    package var known: Formats
+    package var written: FormatVersion
+    package var known: FormatVersion
 
     package init(
         node: NodeID, address: SocketAddress, datacenter: String, clusterName: String,
-        clusterID: UUID = UUID(high: 0, low: 0), written: Formats = .first, known: Formats = .newest
+        clusterID: UUID = UUID(high: 0, low: 0), written: FormatVersion = .first, known: FormatVersion = .newest
     ) {
         self.node = node
         self.address = address
@@ -34,7 +34,7 @@ package struct MessageIdentity: Equatable, Sendable {
     }
 
     /// Decides whether to accept the peer that sent `hello`.
-    package func answer(to hello: Hello, epoch: UInt64) -> HandshakeAnswer {
+    package func answer(to hello: Hello, epoch: UInt64) -> HandshakeResponse {
         if hello.known < written {
             return .refusal(MessageIdentity.outdated("the node at \(hello.address)", hello.known, written))
         }
@@ -51,7 +51,7 @@ package struct MessageIdentity: Equatable, Sendable {
                     code: HandshakeRefusal.otherCluster,
                     reason: "This node belongs to cluster '\(clusterName)', not '\(hello.clusterName)'"))
         }
-        if let refusal = judge(cluster: hello.clusterID) { return .refusal(refusal) }
+        if let refusal = validate(cluster: hello.clusterID) { return .refusal(refusal) }
         guard hello.wanted == .none || hello.wanted == node else {
             return .refusal(
                 HandshakeRefusal(
@@ -61,7 +61,7 @@ package struct MessageIdentity: Equatable, Sendable {
     }
 
     /// Checks that the responder is the expected, compatible node. Returns the reason if it is not.
-    package func judge(_ welcome: Welcome, wanted: NodeID) -> HandshakeRefusal? {
+    package func validate(_ welcome: Welcome, wanted: NodeID) -> HandshakeRefusal? {
         guard welcome.formats >= written, welcome.formats <= known else {
             return MessageIdentity.outdated("the node \(welcome.node)", welcome.formats, written)
         }
@@ -69,11 +69,11 @@ package struct MessageIdentity: Equatable, Sendable {
             return HandshakeRefusal(
                 code: HandshakeRefusal.wrongNode, reason: "The node there is \(welcome.node), not \(wanted)")
         }
-        return judge(cluster: welcome.clusterID)
+        return validate(cluster: welcome.clusterID)
     }
 
     /// The rejection of a node whose release is too old. That node also logs the message.
-    private static func outdated(_ node: String, _ known: Formats, _ written: Formats) -> HandshakeRefusal {
+    private static func outdated(_ node: String, _ known: FormatVersion, _ written: FormatVersion) -> HandshakeRefusal {
         HandshakeRefusal(
             code: HandshakeRefusal.noCommonFormats,
             reason:
@@ -82,7 +82,7 @@ package struct MessageIdentity: Equatable, Sendable {
     }
 
     /// Rejects a peer of another cluster that has the same name but a different ID.
-    private func judge(cluster other: UUID) -> HandshakeRefusal? {
+    private func validate(cluster other: UUID) -> HandshakeRefusal? {
         let unknown = UUID(high: 0, low: 0)
         if clusterID == unknown || other == unknown || clusterID == other { return nil }
         return HandshakeRefusal(

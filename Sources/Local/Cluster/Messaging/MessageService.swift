@@ -32,7 +32,7 @@ package final class MessageService: Messenger, Sendable {
     package func start() async throws(NetworkError) {
         let shards: [ShardMessages] = self.shards
         let made = try await context.host.network.listen(
-            at: context.identity.address, on: context.host.loops, security: context.settings.listeningSecurity
+            at: context.identity.address, on: context.host.loops, security: context.settings.inboundSecurity
         ) { loop in
             PeerConnection(accepting: shards[loop.index])
         }
@@ -73,7 +73,7 @@ package final class MessageService: Messenger, Sendable {
 
     /// Sets the members and their addresses.
     package func setMembers(_ members: [Member]) {
-        apply(moved.withLock { $0.take(members) })
+        apply(moved.withLock { $0.update(members) })
     }
 
     /// Overrides a member's address with an observed one until its address in the metadata changes.
@@ -146,9 +146,9 @@ package final class MessageService: Messenger, Sendable {
     ) async throws(MessageFailure) -> [UInt8] {
         let milliseconds: UInt32 = timeout.timeoutMilliseconds
         let shard: ShardMessages = shard(for: verb)
-        let result: PendingAnswer.Outcome = await withUnsafeContinuation { continuation in
+        let result: PendingResponse.Outcome = await withUnsafeContinuation { continuation in
             shard.run { shard in
-                let answer = PendingAnswer(continuation)
+                let answer = PendingResponse(continuation)
                 answer.send(verb, body, over: shard.link(to: node, lane: verb.lane), milliseconds)
             }
         }
@@ -159,10 +159,10 @@ package final class MessageService: Messenger, Sendable {
         _ verb: Verb, _ body: [UInt8], at address: SocketAddress, timeout: Duration
     ) async throws(MessageFailure) -> (sender: NodeID, body: [UInt8]) {
         let milliseconds: UInt32 = timeout.timeoutMilliseconds
-        let result: PendingAnswer.Outcome = await withUnsafeContinuation { continuation in
+        let result: PendingResponse.Outcome = await withUnsafeContinuation { continuation in
             shards[0].run { shard in
                 let link: PeerLink = shard.link(toAddress: address)
-                PendingAnswer(continuation, link).send(verb, body, over: link, milliseconds)
+                PendingResponse(continuation, link).send(verb, body, over: link, milliseconds)
             }
         }
         return try result.get()
@@ -176,7 +176,7 @@ package final class MessageService: Messenger, Sendable {
 }
 
 /// A task that waits for a response. Confined to the loop of its request.
-private final class PendingAnswer: ReplyReceiver {
+private final class PendingResponse: ReplyReceiver {
     typealias Outcome = Result<(sender: NodeID, body: [UInt8]), MessageFailure>
 
     private var continuation: UnsafeContinuation<Outcome, Never>?

@@ -31,20 +31,20 @@ package struct LaneLimits: Sendable {
 package struct MessageSettings: Sendable {
     package var compression: InternodeCompression = .dc
     /// The newest format version that this node announces.
-    package var formats: Formats = .newest
+    package var formats: FormatVersion = .newest
     /// The timeout for connecting, and again for the handshake response (`internode_tcp_connect_timeout`).
     package var connectTimeout: Duration = .seconds(2)
     /// The peers with which this node uses TLS, and whether it still accepts plaintext connections from them.
     package var encryption: InternodeEncryption = .none
-    package var takesPlain = false
+    package var acceptsPlaintext = false
     /// The TLS configurations for inbound and outbound connections. Nil means plaintext.
-    package var listeningSecurity: (any TransportSecurity)?
-    package var callingSecurity: (any TransportSecurity)?
+    package var inboundSecurity: (any TransportSecurity)?
+    package var outboundSecurity: (any TransportSecurity)?
     /// How long an accepted connection may take to send its handshake.
     package var helloTimeout: Duration = .seconds(10)
     /// The reconnect backoff. It starts at the first value and doubles with each failure, up to the second.
-    package var shortestPause: Duration = .milliseconds(50)
-    package var longestPause: Duration = .seconds(1)
+    package var minimumBackoff: Duration = .milliseconds(50)
+    package var maximumBackoff: Duration = .seconds(1)
     package var control = LaneLimits(frameByteCount: 1 << 20, waitingByteCount: 4 << 20, unsentByteCount: 256 << 10)
     package var data = LaneLimits(frameByteCount: 1 << 20, waitingByteCount: 4 << 20, unsentByteCount: 256 << 10)
     package var bulk = LaneLimits(frameByteCount: 64 << 20, waitingByteCount: 16 << 20, unsentByteCount: 4 << 20)

@@ -18,7 +18,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private let shard: ShardMessages
     /// The link that opened the connection. For an accepted connection, the link created after the handshake.
     private(set) var link: PeerLink?
-    private let isCaller: Bool
+    private let isOutbound: Bool
     private let attempt: UInt32
     private(set) var connection: (any Connection)?
     private var phase: Phase = .greeting
@@ -31,13 +31,13 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     init(_ shard: ShardMessages, calling link: PeerLink, attempt: UInt32) {
         self.shard = shard
         self.link = link
-        self.isCaller = true
+        self.isOutbound = true
         self.attempt = attempt
     }
 
     init(accepting shard: ShardMessages) {
         self.shard = shard
-        self.isCaller = false
+        self.isOutbound = false
         self.attempt = 0
     }
 
@@ -46,7 +46,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     func opened(_ connection: any Connection) {
         self.connection = connection
         let settings: MessageSettings = shard.context.settings
-        if isCaller {
+        if isOutbound {
             guard let link, link.attempt == attempt, link.state == .connecting else { return close() }
             var greeting = ByteWriter(capacity: 512)
             shard.hello(to: link).write(to: &greeting)
@@ -54,9 +54,9 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         } else {
             guard shard.admit(self) else { return close() }
         }
-        let patience: Duration = isCaller ? settings.connectTimeout : settings.helloTimeout
+        let patience: Duration = isOutbound ? settings.connectTimeout : settings.helloTimeout
         timer = shard.loop.schedule(after: patience) { [self] in
-            if phase == .greeting { breakOff() }
+            if phase == .greeting { abort() }
         }
     }
 
@@ -64,11 +64,11 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         var used = 0
         if phase == .greeting {
             shard.beginReading()
-            used = greet(bytes)
+            used = readHandshake(bytes)
         }
         guard phase == .open else { return phase == .ended ? bytes.count : used }
         shard.beginReading()
-        if isCaller, let link {
+        if isOutbound, let link {
             link.unansweredSince = 0
             shard.heard(link.peer)
         }
@@ -106,11 +106,11 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             shard.context.callbacks.event(.insecure(address, fault))
         }
         connection = nil
-        if !isCaller { shard.forget(self) }
+        if !isOutbound { shard.forget(self) }
         let wasEnded: Bool = phase == .ended
         phase = .ended
         shard.readingStopped()
-        if !wasEnded { tellLink() }
+        if !wasEnded { notifyLink() }
         link = nil
     }
 
@@ -123,14 +123,14 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     }
 
     /// Closes an unusable connection and notifies its link.
-    private func breakOff() {
+    private func abort() {
         close()
-        tellLink()
+        notifyLink()
     }
 
-    private func tellLink() {
+    private func notifyLink() {
         guard let link else { return }
-        if isCaller {
+        if isOutbound {
             guard link.attempt == attempt, link.wire === self || link.state == .connecting else { return }
         } else {
             guard link.wire === self else { return }
@@ -141,14 +141,14 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private func malformed(_ fault: FrameFault) {
         if let link { link.traffic.counts.malformed &+= 1 }
         if let address = connection?.remoteAddress { shard.context.callbacks.event(.malformed(address, fault)) }
-        breakOff()
+        abort()
     }
 
     /// Pauses reading from a peer that does not read its responses, or sends requests faster than they are handled.
     /// Outbound connections are always read: responses need no buffering, and two nodes that paused each other would
     /// deadlock.
     func controlFlow() {
-        guard !isCaller, let link, let connection else { return }
+        guard !isOutbound, let link, let connection else { return }
         let limit: Int = shard.context.settings.handledByteCountPerConnection
         let isFull: Bool = link.isCongested || link.handledByteCount > limit
         if isFull, !isPaused {
@@ -165,39 +165,39 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         guard let connection, !isPaused else { return }
         isPaused = true
         connection.pauseReading()
-        link.sendAndSettle()
+        link.sendAndCheckCongestion()
     }
 
     // MARK: Handshake
 
     /// Reads the `Hello` or its response, and returns the number of bytes consumed.
-    private func greet(_ bytes: UnsafeRawBufferPointer) -> Int {
-        if isCaller {
-            switch HandshakeAnswer.read(bytes) {
+    private func readHandshake(_ bytes: UnsafeRawBufferPointer) -> Int {
+        if isOutbound {
+            switch HandshakeResponse.read(bytes) {
             case .needMore: return 0
-            case .malformed: breakOff()
+            case .malformed: abort()
             case .complete(let answer, let consumed):
-                take(answer)
+                processHandshake(answer)
                 return consumed
             }
         } else {
             switch Hello.read(bytes) {
             case .needMore: return 0
-            case .malformed: breakOff()
+            case .malformed: abort()
             case .complete(let hello, let consumed):
-                take(hello)
+                processHandshake(hello)
                 return consumed
             }
         }
         return bytes.count
     }
 
-    private func take(_ answer: HandshakeAnswer) {
+    private func processHandshake(_ answer: HandshakeResponse) {
         guard let link, link.attempt == attempt, link.state == .connecting else { return close() }
         let refusal: HandshakeRefusal
         switch answer {
         case .welcome(let welcome):
-            if let reason = shard.identity(for: link).judge(welcome, wanted: link.peer) {
+            if let reason = shard.identity(for: link).validate(welcome, wanted: link.peer) {
                 refusal = reason
             } else {
                 open(link.limits)
@@ -210,8 +210,8 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         link.refused(refusal)
     }
 
-    private func take(_ hello: Hello) {
-        let answer: HandshakeAnswer = shard.answer(to: hello, isEncrypted: connection?.encryptionProtocol != nil)
+    private func processHandshake(_ hello: Hello) {
+        let answer: HandshakeResponse = shard.answer(to: hello, isEncrypted: connection?.encryptionProtocol != nil)
         var bytes = ByteWriter(capacity: 512)
         answer.write(to: &bytes)
         connection?.send(&bytes)
@@ -246,14 +246,14 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         var offset: Int = handledOffset
         handledOffset = 0
         var latestClock: Int64 = .min
-        var ahead: Int = isCaller ? payload.count : offset
+        var ahead: Int = isOutbound ? payload.count : offset
         for _ in 1..<ShardMessages.expectedCount where ahead < payload.count {
             ahead = shard.expect(at: ahead, of: payload)
         }
         while offset < payload.count {
             if ahead < payload.count { ahead = shard.expect(at: ahead, of: payload) }
-            guard let header = MessageHeader(payload, at: offset) else { return .damagedMessage }
-            if isCaller, !header.isResponse { return .unexpectedRequest }
+            guard let header = MessageHeader(payload, at: offset) else { return .corruptMessage }
+            if isOutbound, !header.isResponse { return .unexpectedRequest }
             let end: Int = offset &+ header.messageByteCount
             let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
             if header.epoch > shard.turn.epoch { shard.saw(header.epoch, of: link.peer) }
@@ -261,7 +261,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }
             offset = end
-            if !isCaller, link.output.count > link.limits.unsentByteCount { pauseUntilSent(link) }
+            if !isOutbound, link.output.count > link.limits.unsentByteCount { pauseUntilSent(link) }
             if isPaused, offset < payload.count {
                 handledOffset = offset
                 break

@@ -28,9 +28,9 @@ extension PeerLink {
 
     private func connectFailed(_ former: UInt32, _ error: NetworkError) {
         guard former == attempt, state == .connecting else { return }
-        pauseAttempts()
+        backOff()
         shard.context.callbacks.event(.unreachable(peer, lane, error))
-        lose(.unreachable(peer))
+        dropConnection(.unreachable(peer))
     }
 
     /// Called when the peer has accepted the handshake.
@@ -51,9 +51,9 @@ extension PeerLink {
     func refused(_ refusal: HandshakeRefusal) {
         if encrypts(after: refusal) { return connect() }
         traffic.counts.refusals &+= 1
-        pauseAttempts()
+        backOff()
         if let address { shard.context.callbacks.event(.refused(address, refusal)) }
-        lose(
+        dropConnection(
             .refused(
                 peer, code: TransportFailure.refusedConnection + UInt16(refusal.code), reason: refusal.reason))
     }
@@ -66,18 +66,18 @@ extension PeerLink {
                 failureCount = 0
                 retryAtNanoseconds = 0
             } else {
-                pauseAttempts()
+                backOff()
             }
             if !shard.isStopped { shard.context.callbacks.event(.closed(peer, lane)) }
         } else {
-            pauseAttempts()
+            backOff()
             if role != .accepted { shard.context.callbacks.event(.unreachable(peer, lane, .closed)) }
         }
-        lose(.unreachable(peer))
+        dropConnection(.unreachable(peer))
     }
 
     /// Resets the link to the disconnected state and fails its pending requests.
-    func lose(_ failure: MessageFailure) {
+    func dropConnection(_ failure: MessageFailure) {
         wire = nil
         unansweredSince = 0
         traffic.counts.undelivered &+= UInt64(waiting.count)
@@ -97,13 +97,13 @@ extension PeerLink {
         let former: PeerConnection? = wire
         // A connection attempt in progress is closed when it completes.
         attempt &+= 1
-        lose(failure)
+        dropConnection(failure)
         if shard.isStopped || role != .outgoing { state = .closed }
         former?.close()
     }
 
     /// Resets the backoff, so that the next message connects immediately.
-    func forgetFailures() {
+    func resetBackoff() {
         failureCount = 0
         retryAtNanoseconds = 0
     }
@@ -125,10 +125,10 @@ extension PeerLink {
     private static let longestBulkSilence: UInt64 = 30_000_000_000
 
     /// Delays the next connection attempt by exponential backoff with jitter.
-    private func pauseAttempts() {
+    private func backOff() {
         let settings: MessageSettings = shard.context.settings
-        let shortest: UInt64 = settings.shortestPause.clampedNanoseconds
-        let longest: UInt64 = settings.longestPause.clampedNanoseconds
+        let shortest: UInt64 = settings.minimumBackoff.clampedNanoseconds
+        let longest: UInt64 = settings.maximumBackoff.clampedNanoseconds
         let doubled: UInt64 = min(longest, shortest << UInt64(min(failureCount, 16)))
         failureCount += 1
         let half: UInt64 = doubled / 2

@@ -108,7 +108,7 @@ public final class PeerLink: @unchecked Sendable {
     }
 
     /// Reserves a slot for an additional response, to a request that the peer derives from the current message. The
-    /// message must carry the returned ID, and the response arrives over this link (`ReplyPlace.forRequest`). Returns 0
+    /// message must carry the returned ID, and the response arrives over this link (`ReplyAddress.forRequest`). Returns 0
     /// if too many requests are outstanding; the receiver is then not notified.
     public func expectAnswer(for receiver: any ReplyReceiver, tag: UInt64, timeoutMilliseconds: UInt32) -> UInt64 {
         let now: UInt64 = shard.now
@@ -127,7 +127,7 @@ public final class PeerLink: @unchecked Sendable {
     }
 
     /// Begins the response to a request. Returns false if it cannot be sent.
-    func beginAnswer(_ place: ReplyPlace, _ flags: UInt8) -> Bool {
+    func beginResponse(_ place: ReplyAddress, _ flags: UInt8) -> Bool {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else {
             if outcome == .overloaded, place.verbNumber == Verb.readRange.rawValue { refuseAsFull(place) }
@@ -140,7 +140,7 @@ public final class PeerLink: @unchecked Sendable {
     /// Tells a reader to retry. This exceeds the limit by a few bytes, but a congested connection reads no more
     /// requests.
     @inline(never)
-    private func refuseAsFull(_ place: ReplyPlace) {
+    private func refuseAsFull(_ place: ReplyAddress) {
         start(place.verbNumber, MessageHeader.response | MessageHeader.failure, place.id, 0, place.deadlineNanoseconds)
         FailureBody.write(code: TransportFailure.overloaded, reason: "The send queue is full", into: &output)
         end()
@@ -159,7 +159,7 @@ public final class PeerLink: @unchecked Sendable {
         require(messageStart >= 0, "a message is begun before it is ended")
         let byteCount: Int = MessageHeader.end(in: &output, from: messageStart)
         let isLarge: Bool = byteCount > MessageSettings.largeByteCount
-        if isLarge, sendAnotherWay(byteCount) { return }
+        if isLarge, rerouteLargeMessage(byteCount) { return }
         messageStart = -1
         traffic.counts.sentMessages &+= 1
         traffic.counts.sentBytes &+= UInt64(byteCount)
@@ -242,7 +242,7 @@ public final class PeerLink: @unchecked Sendable {
 
     /// Cold: reroutes a message that is too large for its lane over the bulk lane, or fails it if it is too large for
     /// that too. Returns false if the message can stay on this link.
-    private func sendAnotherWay(_ byteCount: Int) -> Bool {
+    private func rerouteLargeMessage(_ byteCount: Int) -> Bool {
         if role == .local { return false }
         let isAnswer: Bool = self.isAnswer
         // A response uses the connection of its request as long as it fits.
@@ -300,17 +300,17 @@ public final class PeerLink: @unchecked Sendable {
     /// Sends the frames of `output`.
     func send() {
         guard let unsent = sendFrames(), unsent > limits.unsentByteCount else { return }
-        settle()
+        scheduleCongestionCheck()
     }
 
     /// Sends the frames of `output`, and schedules a congestion check.
-    func sendAndSettle() {
+    func sendAndCheckCongestion() {
         if !isWaiting { _ = sendFrames() }
-        settle()
+        scheduleCongestionCheck()
     }
 
     /// Defers the congestion check, because a connection that is being read holds back its output until the read ends.
-    private func settle() {
+    private func scheduleCongestionCheck() {
         shard.loop.execute { [self] in noteCongestion() }
     }
 

@@ -9,7 +9,7 @@ package struct TrafficCounts: Equatable, Sendable {
     package var timedOutRequests: UInt64 = 0
     package var failedRequests: UInt64 = 0
     /// Responses that arrived when their request was no longer pending.
-    package var lateAnswers: UInt64 = 0
+    package var lateResponses: UInt64 = 0
     /// Messages that expired before they were sent, and before they were read.
     package var expiredOutgoing: UInt64 = 0
     package var expiredIncoming: UInt64 = 0
@@ -29,7 +29,7 @@ package struct TrafficCounts: Equatable, Sendable {
     package mutating func add(_ other: TrafficCounts) {
         let members: [WritableKeyPath<TrafficCounts, UInt64>] = [
             \.sentMessages, \.sentBytes, \.receivedMessages, \.receivedBytes, \.answeredRequests, \.timedOutRequests,
-            \.failedRequests, \.lateAnswers, \.expiredOutgoing, \.expiredIncoming, \.overloadedOutgoing,
+            \.failedRequests, \.lateResponses, \.expiredOutgoing, \.expiredIncoming, \.overloadedOutgoing,
             \.overloadedIncoming, \.undelivered, \.attempts, \.connections, \.refusals, \.malformed,
         ]
         for member in members { self[keyPath: member] &+= other[keyPath: member] }

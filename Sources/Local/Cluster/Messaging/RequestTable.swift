@@ -12,7 +12,7 @@ import Primitives
 /// matters because nearly all requests complete long before their deadline. The owner provides the clock and the timer.
 ///
 /// Hot: one insertion and one removal per request. It allocates only to grow. It manages its own memory, because an
-/// array would check for uniqueness on each of a request's dozen writes. `place(of:)` validates IDs from outside.
+/// array would check for uniqueness on each of a request's dozen writes. `slotIndex(of:)` validates IDs from outside.
 package final class RequestTable {
     /// The contents of a slot that was freed.
     package struct Taken {
@@ -87,7 +87,7 @@ package final class RequestTable {
     package func add(
         _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, now: UInt64, deadline: UInt64
     ) -> UInt64 {
-        if UInt(bitPattern: Int(link)) >= UInt(links.count) { makeRoom(for: link) }
+        if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
         if count == 0 { tick = now >> RequestTable.tickShift }
         let index: Int32 = takeFree()
@@ -103,13 +103,13 @@ package final class RequestTable {
 
     /// Returns the link of an outstanding request, or −1 if there is none with this ID.
     package func link(of id: UInt64) -> Int32 {
-        guard let place = place(of: id) else { return -1 }
+        guard let place = slotIndex(of: id) else { return -1 }
         return slots[place].link
     }
 
     /// Removes a request. Returns nil if there is none with this ID.
     package func take(_ id: UInt64) -> Taken? {
-        guard let place = place(of: id) else { return nil }
+        guard let place = slotIndex(of: id) else { return nil }
         return free(Int32(truncatingIfNeeded: place))
     }
 
@@ -121,8 +121,8 @@ package final class RequestTable {
 
     /// Reassigns a request to the link that it was rerouted to.
     package func move(_ id: UInt64, to link: Int32) {
-        guard let place = place(of: id) else { return }
-        if UInt(bitPattern: Int(link)) >= UInt(links.count) { makeRoom(for: link) }
+        guard let place = slotIndex(of: id) else { return }
+        if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         let index = Int32(truncatingIfNeeded: place)
         leaveLink(index)
         enter(index, link)
@@ -157,7 +157,7 @@ package final class RequestTable {
 
     // MARK: Slots
 
-    private func place(of id: UInt64) -> Int? {
+    private func slotIndex(of id: UInt64) -> Int? {
         let place = Int(id & 0xFF_FFFF)
         guard place < slotCount, slots[place].generation == UInt32(truncatingIfNeeded: id >> 32),
             slots[place].link >= 0, RequestTable.loopIndex(of: id) == loopIndex
@@ -176,7 +176,7 @@ package final class RequestTable {
         return Int32(truncatingIfNeeded: slotCount &- 1)
     }
 
-    private func makeRoom(for link: Int32) {
+    private func growLinks(for link: Int32) {
         require(link >= 0, "a request goes over a link")
         RequestTable.grow(&links, to: 2 * Int(link) + 8, with: LinkRequests())
     }

@@ -15,7 +15,7 @@ public protocol RequestHandler: AnyObject {
     /// Handles a request. The body is valid only during the call.
     ///
     /// The response may be written before the call returns, later (`ShardMessages.beginReply`), or never.
-    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace)
+    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress)
 
     /// Announces a request that will probably be received shortly. Use it only to prefetch memory.
     func expect(_ verb: Verb, body: RawSpan)
@@ -27,7 +27,7 @@ extension RequestHandler {
 
 /// The return address of a request. It is a few integers, so it can be kept for as long as the response takes. If the
 /// connection has closed or the deadline has passed by then, the response is dropped.
-public struct ReplyPlace: Equatable, Sendable {
+public struct ReplyAddress: Equatable, Sendable {
     /// The loop that owns the connection. Responses must be written there.
     public let loopIndex: Int32
     /// The index of the link, and its serial number, which detects reuse of the index.
@@ -42,14 +42,14 @@ public struct ReplyPlace: Equatable, Sendable {
 
     /// Returns the address for another request that came in the same message (`PeerLink.expectAnswer`). A response with
     /// an ID that the sender did not issue is dropped.
-    public func forRequest(_ id: UInt64) -> ReplyPlace {
-        ReplyPlace(
+    public func forRequest(_ id: UInt64) -> ReplyAddress {
+        ReplyAddress(
             loopIndex: loopIndex, link: link, serial: serial, verbNumber: verbNumber, trace: 0, id: id,
             deadlineNanoseconds: deadlineNanoseconds)
     }
 
-    func with(trace: UInt16) -> ReplyPlace {
-        ReplyPlace(
+    func with(trace: UInt16) -> ReplyAddress {
+        ReplyAddress(
             loopIndex: loopIndex, link: link, serial: serial, verbNumber: verbNumber, trace: trace, id: id,
             deadlineNanoseconds: deadlineNanoseconds)
     }

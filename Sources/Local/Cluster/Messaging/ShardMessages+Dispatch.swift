@@ -15,7 +15,7 @@ extension ShardMessages {
             return
         }
         let deadline: UInt64 = now &+ UInt64(header.timeoutMilliseconds) &* 1_000_000
-        let place = ReplyPlace(
+        let place = ReplyAddress(
             loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
         if header.epoch > actedEpoch, postpones(header, body, link, place) { return }
@@ -23,18 +23,18 @@ extension ShardMessages {
     }
 
     @inline(__always)
-    func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
+    func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
         if header.epoch < requiredEpoch, refusesAsStale(header, place) { return }
         if header.isTraced { return dispatchTraced(body, link, place) }
         carryOut(body, link, place)
     }
 
     @inline(__always)
-    func carryOut(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
+    func carryOut(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
         if let handler = handler(of: place.verbNumber), let verb = Verb(rawValue: place.verbNumber) {
             handler.received(verb, from: link.peer, body: unsafe RawSpan(_unsafeBytes: body), reply: place)
         } else {
-            handleSlowly(body, link, place)
+            handleAsynchronously(body, link, place)
         }
     }
 
@@ -54,7 +54,7 @@ extension ShardMessages {
 
     /// Cold: rejects a request that was routed by a stale placement. The sender learns from the epoch in the response
     /// header that it is behind.
-    private func refusesAsStale(_ header: MessageHeader, _ place: ReplyPlace) -> Bool {
+    private func refusesAsStale(_ header: MessageHeader, _ place: ReplyAddress) -> Bool {
         guard let verb = Verb(rawValue: header.verbNumber), verb.followsPlacement else { return false }
         fail(
             place, code: TransportFailure.stalePlacement,
@@ -66,7 +66,7 @@ extension ShardMessages {
         let loopIndex: Int = RequestTable.loopIndex(of: header.id)
         if loopIndex != self.loopIndex {
             guard loopIndex < siblings.count else {
-                link.traffic.counts.lateAnswers &+= 1
+                link.traffic.counts.lateResponses &+= 1
                 return
             }
             // A large response arrived on a separate connection, and its request belongs to another loop.
@@ -90,10 +90,10 @@ extension ShardMessages {
         let sent: Int32 = requests.link(of: header.id)
         // Only the node that the request was sent to may respond.
         guard sent >= 0, sent == index || links[sent]?.peer == node, let taken = requests.take(header.id) else {
-            counter.counts.lateAnswers &+= 1
+            counter.counts.lateResponses &+= 1
             return
         }
-        guard let own = header.isTraced ? takeEvents(of: body, for: taken.receiver) : body else {
+        guard let own = header.isTraced ? extractTraceEvents(of: body, for: taken.receiver) : body else {
             counter.counts.failedRequests &+= 1
             let failure = MessageFailure.malformed(node, "The trace events are corrupt")
             return taken.receiver.failed(taken.tag, from: node, failure)
@@ -131,12 +131,12 @@ extension ShardMessages {
     /// its `end`. Returns nil if the sender no longer waits for it.
     ///
     /// Hot: once per request.
-    public func beginReply(_ place: ReplyPlace) -> PeerLink? {
+    public func beginReply(_ place: ReplyAddress) -> PeerLink? {
         beginReply(place, MessageHeader.response)
     }
 
     /// Responds with a failure: a code that the verb defines, and a message.
-    public func fail(_ place: ReplyPlace, code: UInt16, reason: String) {
+    public func fail(_ place: ReplyAddress, code: UInt16, reason: String) {
         guard isHere(place) else {
             siblings.first { $0.isHere(place) }?.run { $0.fail(place, code: code, reason: reason) }
             return
@@ -146,20 +146,20 @@ extension ShardMessages {
         link.end()
     }
 
-    func failUnhandled(_ place: ReplyPlace) {
+    func failUnhandled(_ place: ReplyAddress) {
         fail(
             place, code: TransportFailure.noHandler,
             reason: "This node has no handler for message type \(place.verbNumber)")
     }
 
-    private func beginReply(_ place: ReplyPlace, _ flags: UInt8) -> PeerLink? {
+    private func beginReply(_ place: ReplyAddress, _ flags: UInt8) -> PeerLink? {
         guard place.isWanted, let link = links[place.link], link.serial == place.serial else { return nil }
         guard now < place.deadlineNanoseconds else {
             link.traffic.counts.expiredOutgoing &+= 1
             return nil
         }
         if place.isTraced { return beginTracedReply(place, flags, link) }
-        return link.beginAnswer(place, flags) ? link : nil
+        return link.beginResponse(place, flags) ? link : nil
     }
 
     // MARK: Large messages
@@ -184,7 +184,7 @@ extension ShardMessages {
     func failLater(_ id: UInt64, isAnswer: Bool, _ link: PeerLink, _ failure: MessageFailure) {
         link.traffic.counts.undelivered &+= 1
         if isAnswer {
-            let place = ReplyPlace(
+            let place = ReplyAddress(
                 loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
                 verbNumber: 0, trace: 0, id: id, deadlineNanoseconds: .max)
             return fail(place, code: TransportFailure.tooLarge, reason: "The response cannot be sent: \(failure)")
@@ -198,7 +198,7 @@ extension ShardMessages {
     // MARK: Asynchronous handlers
 
     /// Runs the asynchronous handler of a request on loop 0.
-    private func handleSlowly(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
+    private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
         guard let verb = Verb(rawValue: place.verbNumber), let handler = context.handler(of: verb) else {
             return failUnhandled(place)
         }
@@ -229,14 +229,14 @@ extension ShardMessages {
         endHandling(message.body.count, link)
     }
 
-    private func handled(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyPlace, _ answer: [UInt8]) {
+    private func handled(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyAddress, _ answer: [UInt8]) {
         endHandling(message.body.count, link)
         guard let target = beginReply(place) else { return }
         target.output.write(answer)
         target.end()
     }
 
-    private func refused(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyPlace, _ refusal: Refusal) {
+    private func refused(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyAddress, _ refusal: Refusal) {
         endHandling(message.body.count, link)
         fail(place, code: refusal.code, reason: refusal.reason)
     }

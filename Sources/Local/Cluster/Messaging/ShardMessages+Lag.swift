@@ -5,11 +5,11 @@ import Environment
 /// Such a node may still have the rows of a table that was dropped and recreated with the same ID, or may not know yet
 /// that it has missed ranges. It therefore catches up before it responds.
 extension ShardMessages {
-    private static let lagPatience: Duration = .seconds(1)
+    private static let catchUpTimeout: Duration = .seconds(1)
 
     /// Cold: returns true if the request now waits for the epoch in its header, or has been rejected.
     @inline(never)
-    func postpones(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace)
+    func postpones(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress)
         -> Bool
     {
         guard let applied else { return false }
@@ -23,7 +23,7 @@ extension ShardMessages {
         }
         let bytes = [UInt8](body)
         context.host.background.run("request that waits for metadata", on: loop) { [self] in
-            let isReached: Bool = await applied.wait(for: header.epoch, within: ShardMessages.lagPatience, on: loop)
+            let isReached: Bool = await applied.wait(for: header.epoch, within: ShardMessages.catchUpTimeout, on: loop)
             endHandling(bytes.count, link)
             if isStopped { return }
             guard isReached else {

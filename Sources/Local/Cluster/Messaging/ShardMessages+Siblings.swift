@@ -4,12 +4,12 @@ import Primitives
 /// A batch of requests and responses that one loop passes to another loop of the same node.
 ///
 /// `Sendable` is unchecked because one loop owns it at a time.
-final class LoopParcel: @unchecked Sendable {
+final class CrossShardBatch: @unchecked Sendable {
     struct Entry {
         /// Nil for a response.
         let verb: Verb?
         let sender: NodeID
-        let place: ReplyPlace
+        let place: ReplyAddress
         /// The range in `bodies`.
         let body: Range<Int>
     }
@@ -28,12 +28,12 @@ final class LoopParcel: @unchecked Sendable {
 /// Hot: on a node with several shards, most replica requests take this path. It does not allocate once warm.
 extension ShardMessages {
     /// Passes a request to the verb's handler on another loop, which responds with `reply` or `fail`.
-    public func pass(_ verb: Verb, from sender: NodeID, body: RawSpan, reply place: ReplyPlace, to loopIndex: Int) {
+    public func pass(_ verb: Verb, from sender: NodeID, body: RawSpan, reply place: ReplyAddress, to loopIndex: Int) {
         post(verb, sender, place, body, to: loopIndex)
     }
 
     /// Responds to a request that arrived on any loop.
-    public func reply(_ place: ReplyPlace, _ body: RawSpan) {
+    public func reply(_ place: ReplyAddress, _ body: RawSpan) {
         guard isHere(place) else { return post(nil, .none, place, body, to: Int(place.loopIndex)) }
         guard let link = beginReply(place) else { return }
         if !body.isEmpty { link.output.write(body) }
@@ -41,34 +41,34 @@ extension ShardMessages {
     }
 
     /// Whether this loop owns the connection of a request.
-    func isHere(_ place: ReplyPlace) -> Bool { Int(place.loopIndex) == loopIndex }
+    func isHere(_ place: ReplyAddress) -> Bool { Int(place.loopIndex) == loopIndex }
 
-    private func post(_ verb: Verb?, _ sender: NodeID, _ place: ReplyPlace, _ body: RawSpan, to index: Int) {
+    private func post(_ verb: Verb?, _ sender: NodeID, _ place: ReplyAddress, _ body: RawSpan, to index: Int) {
         // `siblings` is empty once the node stops.
         guard index < siblings.count else { return }
-        let parcel: LoopParcel = outbox[index] ?? openParcel(for: index)
+        let parcel: CrossShardBatch = outbox[index] ?? openBatch(for: index)
         let start: Int = parcel.bodies.count
         parcel.bodies.write(body)
         parcel.entries.append(
-            LoopParcel.Entry(verb: verb, sender: sender, place: place, body: start..<parcel.bodies.count))
+            CrossShardBatch.Entry(verb: verb, sender: sender, place: place, body: start..<parcel.bodies.count))
     }
 
     @inline(never)
-    private func openParcel(for index: Int) -> LoopParcel {
-        let parcel: LoopParcel = outbox.openBatch(for: index)
+    private func openBatch(for index: Int) -> CrossShardBatch {
+        let parcel: CrossShardBatch = outbox.openBatch(for: index)
         parcel.target = siblings[index]
         scheduleFlush()
         return parcel
     }
 
-    func sendParcels() {
+    func sendBatches() {
         for index in outbox.beginSending() {
             guard let parcel = outbox.dequeue(for: index) else { continue }
             parcel.target?.loop.execute { parcel.target.take()?.unpack(parcel) }
         }
     }
 
-    private func unpack(_ parcel: LoopParcel) {
+    private func unpack(_ parcel: CrossShardBatch) {
         guard !isStopped else { return }
         let (bytes, count): (UnsafeRawBufferPointer, Int) = (parcel.bodies.unsafeBytes, parcel.entries.count)
         let bodies = unsafe RawSpan(_unsafeBytes: bytes)
@@ -82,7 +82,7 @@ extension ShardMessages {
         outbox.recycle(parcel)
     }
 
-    private func deliver(_ entry: LoopParcel.Entry, _ body: RawSpan) {
+    private func deliver(_ entry: CrossShardBatch.Entry, _ body: RawSpan) {
         guard let verb = entry.verb else { return reply(entry.place, body) }
         guard let handler = handler(of: verb.rawValue) else { return failUnhandled(entry.place) }
         handler.received(verb, from: entry.sender, body: body, reply: entry.place)

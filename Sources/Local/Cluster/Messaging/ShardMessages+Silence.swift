@@ -36,7 +36,7 @@ extension ShardMessages {
         for node in silentPeers.nodes {
             let link: PeerLink = link(to: node, lane: .data)
             let outcome: SendOutcome = link.begin(
-                .ping, for: UnheardAnswer(), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
+                .ping, for: DiscardingReceiver(), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
             guard outcome == .ready else { continue }
             link.output.write(body)
             link.end()
@@ -45,7 +45,7 @@ extension ShardMessages {
     }
 
     /// Discards the response, because only its arrival matters.
-    private final class UnheardAnswer: ReplyReceiver {
+    private final class DiscardingReceiver: ReplyReceiver {
         func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {}
         func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {}
     }

@@ -51,7 +51,7 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     /// The format version that the cluster writes.
-    package var formats: Formats { context.identity.written }
+    package var formats: FormatVersion { context.identity.written }
 
     // MARK: Links
 
@@ -60,7 +60,7 @@ public final class ShardMessages: @unchecked Sendable {
         loop.mustBeCurrent()
         if let known = links.byNode[node] { return known[Int(lane.rawValue)] }
         let isLocal: Bool = node == context.identity.node
-        let address: SocketAddress? = directory.places[node]?.address
+        let address: SocketAddress? = directory.locations[node]?.address
         var made: ContiguousArray<PeerLink> = []
         for lane in Lane.allCases {
             let link: PeerLink = insert(isLocal ? .local : .outgoing, peer: node, lane: lane, address: address)
@@ -72,7 +72,7 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     /// Whether a node is a member with a known address. Check this before creating a link to a node named in a message.
-    public func knows(_ node: NodeID) -> Bool { directory.places[node] != nil }
+    public func knows(_ node: NodeID) -> Bool { directory.locations[node] != nil }
 
     /// Creates a link for a single request to an address.
     func link(toAddress address: SocketAddress) -> PeerLink {
@@ -87,11 +87,11 @@ public final class ShardMessages: @unchecked Sendable {
         link.state = .open
         link.openedAtNanoseconds = now
         decideCompression(link)
-        if let place = directory.places[hello.sender], place.address != hello.address {
+        if let place = directory.locations[hello.sender], place.address != hello.address {
             context.callbacks.addressSeen(hello.sender, hello.address)
         }
         // The peer is evidently up, so outgoing links to it need not back off.
-        for sibling in siblings { sibling.run { $0.forgetFailures(of: hello.sender) } }
+        for sibling in siblings { sibling.run { $0.resetBackoff(of: hello.sender) } }
         return link
     }
 
@@ -105,7 +105,7 @@ public final class ShardMessages: @unchecked Sendable {
     func remove(_ link: PeerLink) { links.remove(link) }
 
     func decideCompression(_ link: PeerLink) {
-        let place: PeerDirectory.Place? = directory.places[link.peer]
+        let place: PeerDirectory.Place? = directory.locations[link.peer]
         switch context.settings.compression {
         case .all: link.compresses = true
         case .none: link.compresses = false
@@ -113,8 +113,8 @@ public final class ShardMessages: @unchecked Sendable {
         }
     }
 
-    func forgetFailures(of node: NodeID) {
-        for link in links.byNode[node] ?? [] { link.forgetFailures() }
+    func resetBackoff(of node: NodeID) {
+        for link in links.byNode[node] ?? [] { link.resetBackoff() }
     }
 
     /// Applies a new member table. Closes the connections to nodes that have moved or left.
@@ -124,10 +124,10 @@ public final class ShardMessages: @unchecked Sendable {
             guard let link else { continue }
             decideCompression(link)
             guard link.role == .outgoing else { continue }
-            let address: SocketAddress? = directory.places[link.peer]?.address
+            let address: SocketAddress? = directory.locations[link.peer]?.address
             guard address != link.address else { continue }
             link.address = address
-            link.forgetFailures()
+            link.resetBackoff()
             if link.state != .idle { link.close(.unreachable(link.peer)) }
         }
     }
@@ -171,9 +171,9 @@ public final class ShardMessages: @unchecked Sendable {
         return identity
     }
 
-    func answer(to hello: Hello, isEncrypted: Bool) -> HandshakeAnswer {
+    func answer(to hello: Hello, isEncrypted: Bool) -> HandshakeResponse {
         let answer = context.identity.answer(to: hello, epoch: context.epoch.load(ordering: .relaxed))
-        if case .welcome = answer, !isEncrypted, let refusal = refusalOfPlain(hello) { return .refusal(refusal) }
+        if case .welcome = answer, !isEncrypted, let refusal = plaintextRefusal(hello) { return .refusal(refusal) }
         return answer
     }
 
@@ -227,7 +227,7 @@ public final class ShardMessages: @unchecked Sendable {
         loop.mustBeCurrent()
         guard flushQueue.beginFlush() else { return }
         for link in flushQueue.flushing { link.flush() }
-        if outbox.hasBatches { sendParcels() }
+        if outbox.hasBatches { sendBatches() }
         flushQueue.endFlush()
         turn.end()
         // Messages that local delivery has produced are sent in the next iteration.

@@ -28,7 +28,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case truncate = 38
     /// Searches an index.
     case findPlaces = 39
-    /// `mutation` and `forwardedMutation` with a ticket in front of the mutation (`Formats.checkedWrites`).
+    /// `mutation` and `forwardedMutation` with a ticket in front of the mutation (`FormatVersion.checkedWrites`).
     case checkedMutation = 40
     case checkedForwardedMutation = 41
 

@@ -52,7 +52,7 @@ enum AccessEntries {
         writer.writeTexts(role.memberOf)
         writer.writeTexts(role.datacenters)
         writer.writeTexts(role.networks)
-        writer.write(role.madeEpoch)
+        writer.write(role.creationEpoch)
         return writer.array()
     }
 
@@ -67,10 +67,10 @@ enum AccessEntries {
     }
 
     /// Applies an entry to the rules, or removes it if `value` is nil. Returns false if the key is not an access entry.
-    static func take(
+    static func applyEntry(
         _ key: String, _ value: [UInt8]?, into rules: inout AccessRules
     ) throws(DecodingError) -> Bool {
-        let (kind, name) = key[...].cutAtSlash()
+        let (kind, name) = key[...].splitAtSlash()
         guard let name, kinds.contains(kind) else { return false }
         guard !name.isEmpty else { throw MetadataEntries.mismatch }
         try apply(kind, String(name), value, to: &rules)
@@ -103,7 +103,7 @@ enum AccessEntries {
         role.memberOf = try reader.readTexts(limit: maximumCount)
         role.datacenters = try reader.readTexts(limit: maximumCount)
         role.networks = try reader.readTexts(limit: maximumCount)
-        role.madeEpoch = try reader.readUInt64()
+        role.creationEpoch = try reader.readUInt64()
         try reader.end()
         return role
     }

@@ -42,7 +42,7 @@ extension ClusterMetadata {
     /// Puts the queued replication changes that need no streaming into effect.
     mutating func settleReplications() {
         for queued in queuedReplications where !needsStreaming(queued) {
-            place(keyspace: queued.keyspace, by: queued.options)
+            setEffectiveReplication(keyspace: queued.keyspace, by: queued.options)
         }
     }
 

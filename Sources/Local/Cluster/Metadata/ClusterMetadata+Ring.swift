@@ -10,7 +10,7 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     /// The node holds the only replica of data of these keyspaces.
     case onlyReplica(keyspaces: [String])
     /// The node retains ranges of these keyspaces that were never streamed to their owners.
-    case keepsUnstreamed(keyspaces: [String])
+    case retainsUnstreamed(keyspaces: [String])
     /// The successors of a dead node have acknowledged writes to these keyspaces, and may be the only nodes that have
     /// them.
     case successorsAreOnlyReplicas(keyspaces: [String])
@@ -40,7 +40,7 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         case .onlyReplica(let keyspaces):
             "This node holds the only replica of data in \(keyspaces.joined(separator: ", ")). Start it again and "
                 + "decommission it, or use 'nodetool removenode --force' to give that data up"
-        case .keepsUnstreamed(let keyspaces):
+        case .retainsUnstreamed(let keyspaces):
             "This node holds ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new "
                 + "owners. Run 'nodetool rebuild' on the new owners first, or use --force to discard the ranges"
         case .successorsAreOnlyReplicas(let keyspaces):
@@ -124,11 +124,11 @@ extension ClusterMetadata {
     }
 
     package var hasUserKeyspaces: Bool {
-        schema.keyspaces.values.contains { !$0.isLocal && !ClusterMetadata.ownKeyspaces.contains($0.name) }
+        schema.keyspaces.values.contains { !$0.isLocal && !ClusterMetadata.builtInKeyspaces.contains($0.name) }
     }
 
     /// The built-in replicated keyspaces. Other names with the same prefix are available to users.
-    package static let ownKeyspaces: Set<String> = expendableKeyspaces.union(["system_auth"])
+    package static let builtInKeyspaces: Set<String> = expendableKeyspaces.union(["system_auth"])
 
     /// Returns another member with this name that has not left.
     package func namesake(of node: NodeID, called name: String) -> Member? {
@@ -226,7 +226,7 @@ extension ClusterMetadata {
         case .leave, .remove: after.setState(of: change.node, .left, tokens: [])
         case .replication: break
         }
-        if let target = change.target { after.place(keyspace: target.keyspace, by: target.options) }
+        if let target = change.target { after.setEffectiveReplication(keyspace: target.keyspace, by: target.options) }
         after.retain(movedBy: change, in: self, bypassed: bypassed)
         after.settleReplications()
         after.voters = after.chosenVoters

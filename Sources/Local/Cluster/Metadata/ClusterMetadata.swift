@@ -22,7 +22,7 @@ package struct ClusterMetadata: Hashable, Sendable {
     /// The epoch of the last change to data placement. Requests carry it to show which placement routed them.
     package private(set) var placementEpoch: UInt64
     /// The format version that all nodes write. It never decreases.
-    package var formats: Formats
+    package var formats: FormatVersion
     /// Roles and permissions.
     package var access = AccessRules()
     /// By keyspace: the previous replication, which determines placement until the one in the schema takes effect.
@@ -45,7 +45,7 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     /// Creates the metadata of a new single-node cluster.
     package init(
-        founder: Member, clusterID: UUID, clusterName: String, schema: Schema = Schema(), formats: Formats = .first
+        founder: Member, clusterID: UUID, clusterName: String, schema: Schema = Schema(), formats: FormatVersion = .first
     ) {
         self.formats = formats
         self.epoch = 1
@@ -63,7 +63,7 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     init(
         epoch: UInt64, clusterID: UUID, clusterName: String, members: [Member], voters: [NodeID], schema: Schema,
-        changes: [RingChange] = [], placementEpoch: UInt64 = 0, formats: Formats = .first,
+        changes: [RingChange] = [], placementEpoch: UInt64 = 0, formats: FormatVersion = .first,
         access: AccessRules = AccessRules(), formerReplications: [String: [String: String]] = [:]
     ) {
         self.formerReplications = formerReplications
@@ -84,7 +84,7 @@ package struct ClusterMetadata: Hashable, Sendable {
     /// Adds a member, or replaces the one with the same ID.
     package mutating func set(_ member: Member) {
         if let index = members.firstIndex(where: { $0.id == member.id }) {
-            if !members[index].isPlacedAs(member) { placementEpoch = epoch &+ 1 }
+            if !members[index].hasSamePlacement(member) { placementEpoch = epoch &+ 1 }
             members[index] = member
         } else {
             let place: Int = members.firstIndex { $0.id > member.id } ?? members.count
@@ -148,7 +148,7 @@ package struct ClusterMetadata: Hashable, Sendable {
     }
 
     /// Makes `replication` the effective replication of a keyspace.
-    mutating func place(keyspace name: String, by replication: [String: String]) {
+    mutating func setEffectiveReplication(keyspace name: String, by replication: [String: String]) {
         if effectiveReplications[name] != replication { placementEpoch = epoch &+ 1 }
         formerReplications[name] = replication == schema.keyspaces[name]?.replication ? nil : replication
     }
@@ -189,8 +189,8 @@ extension ClusterMetadata {
     private func changingTables(_ edit: MetadataEdit) throws(DecodingError) -> ClusterMetadata? {
         var changed: ClusterMetadata = self
         for change in edit.changes {
-            if try AccessEntries.take(change.key, change.value, into: &changed.access) { continue }
-            if MetadataEntries.takeBackupRecord(change.key, change.value, into: &changed.backupRecords) { continue }
+            if try AccessEntries.applyEntry(change.key, change.value, into: &changed.access) { continue }
+            if MetadataEntries.applyBackupRecord(change.key, change.value, into: &changed.backupRecords) { continue }
             let path: [Substring] = MetadataEntries.path(of: change.key)
             if path.count == 1, path[0] == "schema", let value = change.value {
                 let head: Schema = try MetadataEntries.schemaVersion(value)
@@ -214,7 +214,7 @@ extension ClusterMetadata {
 
 extension Member {
     /// Whether both members result in the same data placement.
-    fileprivate func isPlacedAs(_ other: Member) -> Bool {
+    fileprivate func hasSamePlacement(_ other: Member) -> Bool {
         tokens == other.tokens && state == other.state && datacenter == other.datacenter && rack == other.rack
     }
 }

@@ -38,10 +38,10 @@ package struct DurableRecord: Sendable {
         let damage: MetadataError
         do throws(MetadataError) {
             let payload: [UInt8]? = try await load(path)
-            if let payload { await keepCopy(of: payload) }
+            if let payload { await refreshCopy(of: payload) }
             return payload
         } catch {
-            guard case .damaged = error else { throw error }
+            guard case .corrupt = error else { throw error }
             damage = error
         }
         let payload: [UInt8]?
@@ -53,7 +53,7 @@ package struct DurableRecord: Sendable {
 
     /// Restores all corrupt records of a directory from their copies before their owners read them, and returns the
     /// errors that it fixed. A record that cannot be restored is left for its owner to report.
-    package static func mend(in directory: String, disk: any Disk) async -> [MetadataError] {
+    package static func restoreCorrupt(in directory: String, disk: any Disk) async -> [MetadataError] {
         var mended: [MetadataError] = []
         for copy in (try? await disk.list(directory)) ?? [] where copy.hasSuffix(".copy") {
             guard let file = try? await disk.open("\(directory)/\(copy)", .read) else { continue }
@@ -63,7 +63,7 @@ package struct DurableRecord: Sendable {
             do throws(MetadataError) {
                 _ = try await record.load(record.path)
             } catch {
-                if case .damaged = error, (try? await record.load()) != nil { mended.append(error) }
+                if case .corrupt = error, (try? await record.load()) != nil { mended.append(error) }
             }
         }
         return mended
@@ -81,14 +81,14 @@ package struct DurableRecord: Sendable {
             }
             bytes = try await readAll(file, byteCount)
         } catch {
-            if error.isUnreadable { throw .damaged(path: path, reason: "the disk cannot read it: \(error)") }
+            if error.isUnreadable { throw .corrupt(path: path, reason: "the disk cannot read it: \(error)") }
             throw .disk(error)
         }
         return try payload(of: bytes)
     }
 
     /// Rewrites the copy if it is missing, is corrupt, or holds a change that a crash interrupted.
-    private func keepCopy(of payload: [UInt8]) async {
+    private func refreshCopy(of payload: [UInt8]) async {
         do throws(MetadataError) {
             if try await load(copyPath) == payload { return }
         } catch {
@@ -195,7 +195,7 @@ package struct DurableRecord: Sendable {
             guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
             return payload
         } catch {
-            throw .damaged(path: path, reason: "\(error)")
+            throw .corrupt(path: path, reason: "\(error)")
         }
     }
 }

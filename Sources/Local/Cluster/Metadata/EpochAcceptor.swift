@@ -11,7 +11,7 @@ package struct EpochAcceptor: Hashable, Sendable {
     package private(set) var promised: MetadataBallot
     package private(set) var accepted: AcceptedEdit?
 
-    package enum Answer: Hashable, Sendable {
+    package enum VoteResponse: Hashable, Sendable {
         /// The voter promises to reject lower ballots, and reports the edit that it has accepted, if any.
         case promised(AcceptedEdit?)
         case accepted
@@ -37,14 +37,14 @@ package struct EpochAcceptor: Hashable, Sendable {
         if epoch <= decided { self = EpochAcceptor(epoch: decided &+ 1) }
     }
 
-    package mutating func prepare(_ ballot: MetadataBallot, of instance: UInt64, known: UInt64) -> Answer {
+    package mutating func prepare(_ ballot: MetadataBallot, of instance: UInt64, known: UInt64) -> VoteResponse {
         if let answer = refusal(of: instance, known: known) { return answer }
         guard ballot >= promised else { return .refused(promised) }
         promised = ballot
         return .promised(accepted)
     }
 
-    package mutating func accept(_ proposal: AcceptedEdit, known: UInt64) -> Answer {
+    package mutating func accept(_ proposal: AcceptedEdit, known: UInt64) -> VoteResponse {
         if let answer = refusal(of: proposal.edit.epoch, known: known) { return answer }
         guard proposal.ballot >= promised else { return .refused(promised) }
         promised = proposal.ballot
@@ -53,7 +53,7 @@ package struct EpochAcceptor: Hashable, Sendable {
     }
 
     /// - Parameter known: the epoch that this node's log has reached.
-    private func refusal(of instance: UInt64, known: UInt64) -> Answer? {
+    private func refusal(of instance: UInt64, known: UInt64) -> VoteResponse? {
         if instance <= known { return .decided(epoch: known) }
         if instance != epoch || instance != known &+ 1 { return .behind(epoch: known) }
         return nil

@@ -34,9 +34,9 @@ package struct EpochProposal: Sendable {
     }
 
     package enum Reply: Hashable, Sendable {
-        case answer(EpochAcceptor.Answer)
+        case answer(EpochAcceptor.VoteResponse)
         /// No response arrived.
-        case silence
+        case noResponse
     }
 
     package let epoch: UInt64

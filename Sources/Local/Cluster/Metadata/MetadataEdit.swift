@@ -66,11 +66,11 @@ package enum MetadataCodec {
                 writer.write(value)
             }
         }
-        return sealed(&writer)
+        return appendingChecksum(&writer)
     }
 
     package static func decodeEdit(_ bytes: [UInt8]) throws(DecodingError) -> MetadataEdit {
-        let body: [UInt8] = try opened(bytes, limit: MetadataEdit.maximumByteCount)
+        let body: [UInt8] = try verifiedBody(bytes, limit: MetadataEdit.maximumByteCount)
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
         try checkVersion(&reader)
@@ -120,7 +120,7 @@ package enum MetadataCodec {
             writer.writeLength(value.count)
             writer.write(value)
         }
-        return sealed(&writer)
+        return appendingChecksum(&writer)
     }
 
     package static func decodeMetadata(_ bytes: [UInt8]) throws(DecodingError) -> ClusterMetadata {
@@ -131,7 +131,7 @@ package enum MetadataCodec {
     private static func decodeSnapshot(
         _ bytes: [UInt8]
     ) throws(DecodingError) -> (entries: MetadataEntries, epoch: UInt64) {
-        let body: [UInt8] = try opened(bytes, limit: MetadataEntries.maximumByteCount)
+        let body: [UInt8] = try verifiedBody(bytes, limit: MetadataEntries.maximumByteCount)
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
         try checkVersion(&reader)
@@ -161,13 +161,13 @@ package enum MetadataCodec {
         }
     }
 
-    private static func sealed(_ writer: inout ByteWriter) -> [UInt8] {
+    private static func appendingChecksum(_ writer: inout ByteWriter) -> [UInt8] {
         writer.write(Checksum.crc32c(writer.span))
         return writer.array()
     }
 
     /// Verifies the trailing checksum and returns the bytes before it.
-    private static func opened(_ bytes: [UInt8], limit: Int) throws(DecodingError) -> [UInt8] {
+    private static func verifiedBody(_ bytes: [UInt8], limit: Int) throws(DecodingError) -> [UInt8] {
         guard bytes.count >= 4 else { throw .truncated(offset: 0, missing: 4 - bytes.count) }
         guard bytes.count <= limit else { throw .invalid(offset: 0, what: "more metadata than is read") }
         let end: Int = bytes.count - 4

@@ -6,17 +6,17 @@ extension MetadataEntries {
     ///
     /// - Throws: `.newer` if they cannot be decoded because a later release wrote them.
     func metadata(epoch: UInt64) throws(DecodingError) -> ClusterMetadata {
-        let formats: Formats = try self.formats()
+        let formats: FormatVersion = try self.formats()
         do throws(DecodingError) {
             return try metadata(epoch: epoch, formats)
         } catch {
             guard formats > .newest else { throw error }
             throw .newer(
-                what: "The formats of the cluster", version: Int(formats.rawValue), known: Int(Formats.newest.rawValue))
+                what: "The formats of the cluster", version: Int(formats.rawValue), known: Int(FormatVersion.newest.rawValue))
         }
     }
 
-    private func metadata(epoch: UInt64, _ formats: Formats) throws(DecodingError) -> ClusterMetadata {
+    private func metadata(epoch: UInt64, _ formats: FormatVersion) throws(DecodingError) -> ClusterMetadata {
         var cluster: (id: UUID, name: String)?
         var voters: [NodeID]?
         var schema: Schema?
@@ -28,7 +28,7 @@ extension MetadataEntries {
         var access = AccessRules()
         var ownership = OwnershipEntries()
         var backupRecords: [String: [UInt8]] = [:]
-        for (key, value) in entries where !(try AccessEntries.take(key, value, into: &access)) {
+        for (key, value) in entries where !(try AccessEntries.applyEntry(key, value, into: &access)) {
             let path: [Substring] = MetadataEntries.path(of: key)
             switch (path[0], path.count) {
             case ("cluster", 1): cluster = try MetadataEntries.cluster(value)
@@ -46,9 +46,9 @@ extension MetadataEntries {
                 guard path[1] == change.id.description else { throw MetadataEntries.mismatch }
                 changes.append(change)
             default:
-                if try parts.take(path, value) { continue }
-                if try ownership.take(path, value) { continue }
-                if MetadataEntries.takeBackupRecord(key, value, into: &backupRecords) { continue }
+                if try parts.addEntry(path, value) { continue }
+                if try ownership.addEntry(path, value) { continue }
+                if MetadataEntries.applyBackupRecord(key, value, into: &backupRecords) { continue }
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
             }
         }
@@ -79,8 +79,8 @@ extension MetadataEntries {
     func definitions() throws(DecodingError) -> ([String: KeyspaceDefinition], AccessRules) {
         var parts: SchemaParts = SchemaParts()
         var access: AccessRules = AccessRules()
-        for (key, value) in entries where !(try AccessEntries.take(key, value, into: &access)) {
-            guard try parts.take(MetadataEntries.path(of: key), value) else {
+        for (key, value) in entries where !(try AccessEntries.applyEntry(key, value, into: &access)) {
+            guard try parts.addEntry(MetadataEntries.path(of: key), value) else {
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
             }
         }
@@ -108,10 +108,10 @@ extension MetadataEntries {
         return name
     }
 
-    private func formats() throws(DecodingError) -> Formats {
+    private func formats() throws(DecodingError) -> FormatVersion {
         guard let value = entries.first(where: { $0.key == MetadataEntries.formatsKey })?.value else { return .first }
         var reader = ByteReader(value.span.bytes)
-        let formats = Formats(rawValue: try reader.readUInt16())
+        let formats = FormatVersion(rawValue: try reader.readUInt16())
         try reader.end()
         guard formats > .first else { throw .invalid(offset: 0, what: "formats that are the first and are named") }
         return formats
@@ -185,7 +185,7 @@ private struct SchemaParts {
     var tables: [(keyspace: String, name: String, value: [UInt8])] = []
 
     /// Adds an entry. Returns false if it is not a schema entry.
-    mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
+    mutating func addEntry(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
         switch (path[0], path.count) {
         case ("keyspace", 2): try addKeyspace(String(path[1]), value)
         case ("type", 3): types.append((String(path[1]), String(path[2]), value))

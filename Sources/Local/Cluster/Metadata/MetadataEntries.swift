@@ -160,8 +160,8 @@ struct MetadataEntries: Hashable, Sendable {
     }
 
     /// Stores or removes a backup record. Returns false if the key is of another kind.
-    static func takeBackupRecord(_ key: String, _ value: [UInt8]?, into records: inout [String: [UInt8]]) -> Bool {
-        guard case ("backup", let name?) = key[...].cutAtSlash() else { return false }
+    static func applyBackupRecord(_ key: String, _ value: [UInt8]?, into records: inout [String: [UInt8]]) -> Bool {
+        guard case ("backup", let name?) = key[...].splitAtSlash() else { return false }
         records[String(name)] = value
         return true
     }

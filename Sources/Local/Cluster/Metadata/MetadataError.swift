@@ -4,7 +4,7 @@ package import Environment
 package enum MetadataError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The file exists but is corrupt. It is never treated as missing, because a node that lost its tables or its
     /// identity would look like a different node.
-    case damaged(path: String, reason: String)
+    case corrupt(path: String, reason: String)
     /// A later release wrote the file, or the cluster has switched to a format version that this release does not
     /// support.
     case newer(path: String, reason: String)
@@ -16,7 +16,7 @@ package enum MetadataError: Error, Equatable, Sendable, CustomStringConvertible 
 
     package var description: String {
         switch self {
-        case .damaged(let path, let reason):
+        case .corrupt(let path, let reason):
             "The file \(path) is corrupt (\(reason)). Do not remove it or restore an older version: the node would forget "
                 + "what it has promised to others. If other nodes hold replicas of its data, replace it with an empty node "
                 + "(replace_address_first_boot); otherwise restore the whole data directory from one backup"

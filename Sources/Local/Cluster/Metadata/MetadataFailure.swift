@@ -25,7 +25,7 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     /// The change exceeds the size limit.
     case tooLarge(byteCount: Int)
     /// This node could not persist the change. If `isDecided`, it takes effect anyway.
-    case notKept(reason: String, isDecided: Bool)
+    case notPersisted(reason: String, isDecided: Bool)
 
     package var description: String {
         switch self {
@@ -66,9 +66,9 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
             "The metadata change is too large (\(byteCount) bytes). The limits are about 1,000 bytes for a qualified "
                 + "name, 16 MiB for a definition, 24 MiB for a change and 47 MiB for the schema and roles together. "
                 + "Make it smaller, or drop unused tables"
-        case .notKept(let reason, isDecided: true):
+        case .notPersisted(let reason, isDecided: true):
             "The change was committed and will take effect, but this node could not store it yet: \(reason)"
-        case .notKept(let reason, isDecided: false):
+        case .notPersisted(let reason, isDecided: false):
             "This node could not store the change: \(reason); the change may still take effect"
         }
     }

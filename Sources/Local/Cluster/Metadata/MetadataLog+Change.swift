@@ -23,8 +23,8 @@ extension MetadataLog {
         timeout: Duration, provesNoChange: Bool = false, provesRefusal: Bool = false,
         _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
-        await enter(.propose)
-        defer { leave(.propose) }
+        await lock(.propose)
+        defer { unlock(.propose) }
         let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
         var proposed: Set<UUID> = []
         var round: UInt64 = 1
@@ -60,7 +60,7 @@ extension MetadataLog {
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
-            if try await isOver(outcome, from: before) {
+            if try await processOutcome(outcome, from: before) {
                 if let refusal { throw refusal }
                 await delivered(before.epoch)
                 return before
@@ -73,7 +73,7 @@ extension MetadataLog {
             }
             // If another node's change was chosen, retry without backoff.
             if case .chosen = outcome { continue }
-            try await pause(pauseCount)
+            try await backOff(pauseCount)
             pauseCount += 1
         }
     }
@@ -82,7 +82,7 @@ extension MetadataLog {
     private func isKnown(_ epoch: UInt64) -> Bool { recent.contains { $0.epoch == epoch } }
 
     /// Acts on the outcome of an attempt. Returns true if it has proved that there is nothing to do.
-    private func isOver(_ outcome: EpochProposal.Outcome, from before: ClusterMetadata) async throws -> Bool {
+    private func processOutcome(_ outcome: EpochProposal.Outcome, from before: ClusterMetadata) async throws -> Bool {
         switch outcome {
         case .chosen(let chosen):
             do {
@@ -90,7 +90,7 @@ extension MetadataLog {
             } catch {
                 // Notify the peers anyway. This node learns the edit again through their next messages.
                 await announce(chosen)
-                throw MetadataFailure.notKept(reason: "\(error)", isDecided: true)
+                throw MetadataFailure.notPersisted(reason: "\(error)", isDecided: true)
             }
             await delivered(chosen.epoch)
             await announce(chosen)
@@ -157,8 +157,8 @@ extension MetadataLog {
 
     /// Decides an edit as the only voter, by persisting it. An edit that was already accepted from another node wins.
     private func decideAlone(_ edit: MetadataEdit) async throws -> EpochProposal.Outcome {
-        await enter(.write)
-        defer { leave(.write) }
+        await lock(.write)
+        defer { unlock(.write) }
         guard let before = metadata, before.voters == [identity.id], edit.epoch == before.epoch + 1,
             acceptor.epoch == edit.epoch
         else { return .behind(identity.id) }
@@ -167,7 +167,7 @@ extension MetadataLog {
             try await advance(chosen, from: before)
         } catch let failure as MetadataError {
             // The file may already have been renamed, in which case the edit takes effect at the next start.
-            throw MetadataFailure.notKept(reason: "\(failure)", isDecided: false)
+            throw MetadataFailure.notPersisted(reason: "\(failure)", isDecided: false)
         }
         return .chosen(chosen)
     }
@@ -179,11 +179,11 @@ extension MetadataLog {
                 guard let epoch = attempt?.proposal.epoch else { continue }
                 let message = MetadataMessages.Prepare(clusterID: clusterID, epoch: epoch, ballot: ballot)
                 let body: [UInt8] = MetadataMessages.encode(message)
-                for voter in voters { ask(voter, .metadataPrepare, body, .preparing, number, clusterID) }
+                for voter in voters { requestVote(voter, .metadataPrepare, body, .preparing, number, clusterID) }
             case .accept(let proposal, let voters):
                 let message = MetadataMessages.Accept(clusterID: clusterID, proposal: proposal)
                 let body: [UInt8] = MetadataMessages.encode(message)
-                for voter in voters { ask(voter, .metadataAccept, body, .accepting, number, clusterID) }
+                for voter in voters { requestVote(voter, .metadataAccept, body, .accepting, number, clusterID) }
             case .end(let outcome):
                 let waiting = attempt?.continuation
                 attempt?.continuation = nil
@@ -193,7 +193,7 @@ extension MetadataLog {
     }
 
     /// Sends the request to one voter in the background, so that a slow voter does not delay the others.
-    private func ask(
+    private func requestVote(
         _ voter: NodeID, _ verb: Verb, _ body: [UInt8], _ phase: EpochProposal.Phase, _ number: UInt64,
         _ clusterID: UUID
     ) {
@@ -217,7 +217,7 @@ extension MetadataLog {
             return .answer(try MetadataMessages.decodeAnswer(answer))
         } catch {
             // Any failure counts as a missing vote.
-            return .silence
+            return .noResponse
         }
     }
 
@@ -249,7 +249,7 @@ extension MetadataLog {
     ) async throws -> [NodeID] {
         let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(patience)
         #if PLANTS
-        if Plant.isOn(.forgetSilentNodes) { return [] }
+        if InjectedBug.isEnabled(.forgetSilentNodes) { return [] }
         #endif
         while true {
             let missing: [NodeID] = otherMembers.filter { confirmedEpochs[$0] ?? 0 < epoch }
@@ -272,7 +272,7 @@ extension MetadataLog {
         guard let metadata else { return }
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: metadata.clusterID, edit: edit))
         let messenger: any Messenger = self.messenger
-        let patience: Duration = settings.commitPatience
+        let patience: Duration = settings.commitTimeout
         await RequestFanOut.waitForConfirmations(
             "metadata-ask", required: others.count, from: others, of: host, on: self
         ) { node in
@@ -304,9 +304,9 @@ extension MetadataLog {
     }
 
     /// Sleeps for an exponential backoff with jitter, so that competing proposers stop colliding.
-    func pause(_ attempt: Int) async throws {
-        let longest: UInt64 = MetadataLog.nanoseconds(settings.longestPause)
-        let first: UInt64 = MetadataLog.nanoseconds(settings.firstPause)
+    func backOff(_ attempt: Int) async throws {
+        let longest: UInt64 = MetadataLog.nanoseconds(settings.maximumBackoff)
+        let first: UInt64 = MetadataLog.nanoseconds(settings.initialBackoff)
         let bound: UInt64 = max(1, min(longest, first << UInt64(min(attempt, 20))))
         let nanoseconds: UInt64 = bound / 4 + host.entropy.next() % bound
         try await host.time.sleep(for: .nanoseconds(Int64(clamping: nanoseconds)))

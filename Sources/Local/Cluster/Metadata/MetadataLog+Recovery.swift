@@ -36,9 +36,9 @@ extension MetadataLog {
     /// concurrently arrive at the same value.
     ///
     /// - Parameter formats: the newest format version that all survivors support.
-    package func recoverVoters(without lost: Set<NodeID>, formats: Formats) async throws {
-        await enter(.propose)
-        defer { leave(.propose) }
+    package func recoverVoters(without lost: Set<NodeID>, formats: FormatVersion) async throws {
+        await lock(.propose)
+        defer { unlock(.propose) }
         var before: ClusterMetadata = try await newestAmongSurvivors(lost)
         try MetadataLog.checkLoss(of: lost, in: before)
         guard formats >= .replicationChanges else { throw VoterRecoveryRefused.olderRelease }

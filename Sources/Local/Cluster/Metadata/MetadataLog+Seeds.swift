@@ -17,7 +17,7 @@ extension MetadataLog {
         package var silent: [SocketAddress] = []
     }
 
-    enum SeedAnswer {
+    enum SeedResponse {
         case cluster(ClusterMetadata, at: NodeID)
         case none
         /// The seed rejected this node.
@@ -27,7 +27,7 @@ extension MetadataLog {
         case silence
     }
 
-    func ask(_ seed: SocketAddress) async -> SeedAnswer {
+    func querySeed(_ seed: SocketAddress) async -> SeedResponse {
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: MetadataMessages.noCluster, after: 0))
         do throws(MessageFailure) {
             let answer = try await messenger.request(.metadataFetch, body, at: seed, timeout: settings.seedTimeout)
@@ -49,7 +49,7 @@ extension MetadataLog {
     package func survey(_ seeds: SeedAddresses) async -> SeedSurvey {
         var survey = SeedSurvey()
         for seed in seeds.addresses where seed != identity.internode {
-            switch await ask(seed) {
+            switch await querySeed(seed) {
             case .cluster(let snapshot, let node):
                 guard let metadata, snapshot.clusterID == metadata.clusterID else {
                     survey.others.append((seed, snapshot))
@@ -82,10 +82,10 @@ extension MetadataLog {
         movedMembers[node] = address
         guard !isMovingMembers else { return }
         isMovingMembers = true
-        inBackground("metadata-moved-members") { log in await log.enterMovedMembers() }
+        inBackground("metadata-moved-members") { log in await log.updateMovedMembers() }
     }
 
-    private func enterMovedMembers() async {
+    private func updateMovedMembers() async {
         defer { isMovingMembers = false }
         while !isStopped, let metadata {
             movedMembers = movedMembers.filter { node, address in
@@ -96,7 +96,7 @@ extension MetadataLog {
             let wanted: [NodeID: SocketAddress] = movedMembers
             do {
                 // Give the members time to update their own entries.
-                try await host.time.sleep(for: settings.longestPause + settings.rankDelay * min(rank, 8))
+                try await host.time.sleep(for: settings.maximumBackoff + settings.rankDelay * min(rank, 8))
                 _ = try await change(timeout: settings.fetchTimeout) { before in
                     var after: ClusterMetadata = before
                     for (node, address) in wanted.sorted(by: { $0.key < $1.key }) {

@@ -29,7 +29,7 @@ extension MetadataLog {
                     saved: saved.metadata.clusterName, configured: identity.clusterName)
             }
             try checkFormats(of: saved.metadata)
-            if try await !givesUp(saved.metadata, seeds) { resume(saved) }
+            if try await !abandonsUnusedCluster(saved.metadata, seeds) { resume(saved) }
         } else if let schema = try await SchemaFile(disk: store.disk, directory: store.directory).load() {
             try await found(with: schema, formats: .first)
         } else if hasData {
@@ -42,14 +42,14 @@ extension MetadataLog {
         await delivered(metadata?.epoch ?? 0)
         if isRestart {
             try await checkSeeds(await seeds())
-            await hearTheNews()
+            await catchUpAfterRestart()
         }
         guard let known = metadata else { throw MetadataFailure.notStarted }
         await delivered(known.epoch)
         switch known.member(identity.id)?.state {
         case nil: try await join(until: end, joins)
         case .left: throw MetadataFailure.left
-        default: inBackground("metadata-entry") { log in await log.keepOwnEntry() }
+        default: inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
         guard let now = metadata else { throw MetadataFailure.notStarted }
         await delivered(now.epoch)
@@ -63,7 +63,7 @@ extension MetadataLog {
         try await start(seeds: { SeedAddresses(seeds) }, timeout: timeout, joins: joins)
     }
 
-    private func found(with schema: Schema, formats: Formats) async throws {
+    private func found(with schema: Schema, formats: FormatVersion) async throws {
         let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
         let founder: Member = ownEntry(tokens: identity.node.tokens, in: formats)
         try await adopt(
@@ -71,7 +71,7 @@ extension MetadataLog {
                 founder: founder, clusterID: id, clusterName: identity.clusterName, schema: schema, formats: formats))
     }
 
-    private func ownEntry(tokens: [Token], in formats: Formats) -> Member {
+    private func ownEntry(tokens: [Token], in formats: FormatVersion) -> Member {
         Member(
             id: identity.id, internode: identity.internode, native: identity.native,
             datacenter: identity.datacenter, rack: identity.rack, tokens: tokens, state: .normal,
@@ -90,7 +90,7 @@ extension MetadataLog {
             var silentCount = 0
             var refusal: String?
             for seed in others {
-                switch await ask(seed) {
+                switch await querySeed(seed) {
                 case .cluster(let snapshot, _): return try await adopt(snapshot)
                 case .none: break
                 case .refused(let reason), .outdated(let reason): refusal = reason
@@ -101,14 +101,14 @@ extension MetadataLog {
             // All seeds agree on which of them is the first, so at most one founds a cluster.
             let isFirst: Bool = others.allSatisfy { SocketAddress.precedes(identity.internode, $0) }
             let isSeed: Bool = known.addresses.contains(identity.internode)
-            let isFounder: Bool = isSeed && isFirst || known.addresses.isEmpty && known.unknownNames.isEmpty
+            let isFounder: Bool = isSeed && isFirst || known.addresses.isEmpty && known.unresolvedNames.isEmpty
             let patience: Duration =
-                silentCount > 0 ? settings.foundingPatience : known.unknownNames.isEmpty ? .zero : settings.namePatience
+                silentCount > 0 ? settings.foundingTimeout : known.unresolvedNames.isEmpty ? .zero : settings.unresolvedSeedTimeout
             let now: UInt64 = host.time.monotonicNanoseconds
             let mayFound: Bool =
                 switch settings.founding {
-                case .whenNobodyHasOne: isFounder && now &- began >= MetadataLog.nanoseconds(patience)
-                case .atOnce: isFounder
+                case .afterWaitingForSeeds: isFounder && now &- began >= MetadataLog.nanoseconds(patience)
+                case .immediately: isFounder
                 case .never: false
                 }
             if mayFound {
@@ -118,7 +118,7 @@ extension MetadataLog {
             }
             guard !isStopped else { throw MetadataFailure.stopped }
             guard now < end else {
-                throw MetadataFailure.noCluster(seeds: known.addresses.map(\.description) + known.unknownNames)
+                throw MetadataFailure.noCluster(seeds: known.addresses.map(\.description) + known.unresolvedNames)
             }
             try await host.time.sleep(for: settings.seedInterval)
         }
@@ -126,10 +126,10 @@ extension MetadataLog {
 
     /// Returns true if this node founded a cluster alone, has no data, and should join its seeds' cluster instead. It
     /// then discards its edits and acceptor state, and keeps only the snapshot, which the other cluster's replaces.
-    private func givesUp(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses) async throws -> Bool {
+    private func abandonsUnusedCluster(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses) async throws -> Bool {
         guard own.isUnused, own.member(identity.id) != nil else { return false }
         for seed in await seeds().addresses where seed != identity.internode {
-            guard case .cluster(let other, _) = await ask(seed), own.givesWay(to: other) else { continue }
+            guard case .cluster(let other, _) = await querySeed(seed), own.yields(to: other) else { continue }
             try await store.forgetChanges()
             return true
         }
@@ -146,7 +146,7 @@ extension MetadataLog {
                 own: own.clusterName, ownID: own.clusterID, seed: refusal.seed, reason: refusal.reason)
         }
         // If one of the two clusters was founded by mistake, its node joins the other.
-        let foreign = found.others.first { !$0.cluster.givesWay(to: own) && !own.givesWay(to: $0.cluster) }
+        let foreign = found.others.first { !$0.cluster.yields(to: own) && !own.yields(to: $0.cluster) }
         guard let (seed, other) = foreign else { return }
         throw MetadataFailure.seedsOfAnotherCluster(
             own: own.clusterName, ownID: own.clusterID, seed: seed,
@@ -183,7 +183,7 @@ extension MetadataLog {
     }
 
     /// Updates the addresses, name and release in this node's member entry. Retries until it succeeds.
-    func keepOwnEntry() async {
+    func updateOwnEntry() async {
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
             let wanted: Member = ownEntry(tokens: [], in: metadata.formats)
@@ -207,40 +207,40 @@ extension MetadataLog {
                 }
             } catch {
                 // No majority yet, which is normal while a cluster starts.
-                guard await rested() else { return }
+                guard await sleepBeforeRetry() else { return }
             }
         }
     }
 
     /// Catches up from a peer after a restart, because this node may have been removed from the ring. It waits only
     /// briefly, because all nodes may be starting.
-    private func hearTheNews() async {
-        let news = News()
+    private func catchUpAfterRestart() async {
+        let news = CatchUpSignal()
         inBackground("metadata-catch-up") { log in
-            await log.askForNews()
-            await news.come()
+            await log.catchUpFromAnyPeer()
+            await news.finish()
         }
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.newsPatience)
-        while !isStopped, await !news.hasCome, host.time.monotonicNanoseconds < end {
+        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.catchUpTimeout)
+        while !isStopped, await !news.isFinished, host.time.monotonicNanoseconds < end {
             do { try await host.time.sleep(for: .milliseconds(5)) } catch { return }
         }
     }
 
-    private func askForNews() async {
+    private func catchUpFromAnyPeer() async {
         for member in metadata?.members ?? [] where member.id != identity.id && member.state != .left {
             if await catchUp(from: member.id) { return }
         }
     }
 
     /// Signals that the catch-up has finished.
-    private actor News {
-        private(set) var hasCome = false
-        func come() { hasCome = true }
+    private actor CatchUpSignal {
+        private(set) var isFinished = false
+        func finish() { isFinished = true }
     }
 
     /// Sleeps before a retry. Returns false if the node is stopping.
-    private func rested() async -> Bool {
-        do { try await host.time.sleep(for: settings.longestPause) } catch { return false }
+    private func sleepBeforeRetry() async -> Bool {
+        do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return false }
         return !isStopped
     }
 
@@ -272,7 +272,7 @@ extension MetadataLog {
             } catch {
                 // Changing the voters needs a majority of the current ones. Retry, because another may become
                 // reachable.
-                guard await rested() else { return }
+                guard await sleepBeforeRetry() else { return }
             }
         }
     }

@@ -18,19 +18,19 @@ extension MetadataLog {
             // If catching up from the proposer fails, this node responds below that it is behind.
             _ = await catchUp(from: message.sender)
         }
-        await enter(.write)
-        defer { leave(.write) }
-        let answer: EpochAcceptor.Answer = try await answer(to: request)
+        await lock(.write)
+        defer { unlock(.write) }
+        let answer: EpochAcceptor.VoteResponse = try await answer(to: request)
         return MetadataMessages.encode(answer)
     }
 
     /// Persists the new acceptor state before returning the response. The caller must hold the write lock.
-    private func answer(to request: VoteRequest) async throws -> EpochAcceptor.Answer {
+    private func answer(to request: VoteRequest) async throws -> EpochAcceptor.VoteResponse {
         guard let metadata, !isStopped else { return .behind(epoch: 0) }
         if request.epoch == metadata.epoch + 1, !metadata.voters.contains(identity.id) { return .notVoter }
         var next: EpochAcceptor = acceptor
-        let answer: EpochAcceptor.Answer
-        switch request.question {
+        let answer: EpochAcceptor.VoteResponse
+        switch request.phase {
         case .prepare(let ballot): answer = next.prepare(ballot, of: request.epoch, known: metadata.epoch)
         case .accept(let proposal): answer = next.accept(proposal, known: metadata.epoch)
         }
@@ -104,19 +104,19 @@ private struct VoteRequest {
 
     let clusterID: UUID
     let epoch: UInt64
-    let question: Question
+    let phase: Question
 
     init(_ message: IncomingMessage) throws(DecodingError) {
         if message.verb == .metadataPrepare {
             let prepare: MetadataMessages.Prepare = try MetadataMessages.decodePrepare(message.body)
             self.clusterID = prepare.clusterID
             self.epoch = prepare.epoch
-            self.question = .prepare(prepare.ballot)
+            self.phase = .prepare(prepare.ballot)
         } else {
             let accept: MetadataMessages.Accept = try MetadataMessages.decodeAccept(message.body)
             self.clusterID = accept.clusterID
             self.epoch = accept.proposal.edit.epoch
-            self.question = .accept(accept.proposal)
+            self.phase = .accept(accept.proposal)
         }
     }
 }

@@ -23,13 +23,13 @@ package actor MetadataLog {
         package var node: LocalNode
         package var releaseVersion: String
         /// The newest format version that this node supports. It founds clusters with it, and rejects newer ones.
-        package var formats: Formats
+        package var formats: FormatVersion
         /// The name that the operator gave the node, or empty.
         package var name: String
 
         package init(
             _ node: LocalNode, internode: SocketAddress, native: SocketAddress, releaseVersion: String,
-            formats: Formats = .newest, name: String = ""
+            formats: FormatVersion = .newest, name: String = ""
         ) {
             self.name = name
             self.formats = formats
@@ -47,9 +47,9 @@ package actor MetadataLog {
     /// When a node that finds no cluster founds one.
     package enum Founding: Sendable {
         /// Only the first seed founds one, after waiting long enough to rule out that another seed has a cluster.
-        case whenNobodyHasOne
+        case afterWaitingForSeeds
         /// Likewise, but without waiting for seeds that do not respond.
-        case atOnce
+        case immediately
         case never
     }
 
@@ -63,22 +63,22 @@ package actor MetadataLog {
         package var followTimeout: Duration = .seconds(150)
         /// How long to wait for a fetch before also fetching from the next node that reports a newer epoch. It doubles
         /// with each unanswered request, so that duplicates of a large response do not saturate a slow link.
-        package var fetchPatience: Duration = .milliseconds(500)
+        package var fetchRetryDelay: Duration = .milliseconds(500)
         /// How long to wait for members to acknowledge a change before reporting success to the caller.
-        package var commitPatience: Duration = .milliseconds(300)
-        package var founding: Founding = .whenNobodyHasOne
+        package var commitTimeout: Duration = .milliseconds(300)
+        package var founding: Founding = .afterWaitingForSeeds
         /// How long the first seed waits for silent seeds before it founds a cluster. They may belong to one and be
         /// starting.
-        package var foundingPatience: Duration = .seconds(30)
+        package var foundingTimeout: Duration = .seconds(30)
         /// The same wait if the only missing seeds are host names that do not resolve.
-        package var namePatience: Duration = .seconds(5)
+        package var unresolvedSeedTimeout: Duration = .seconds(5)
         /// How long a restarting node waits to catch up from its peers.
-        package var newsPatience: Duration = .seconds(2)
+        package var catchUpTimeout: Duration = .seconds(2)
         package var seedTimeout: Duration = .seconds(1)
         package var seedInterval: Duration = .milliseconds(100)
-        /// The base of the exponential backoff between attempts. `longestPause` is its cap.
-        package var firstPause: Duration = .milliseconds(10)
-        package var longestPause: Duration = .seconds(1)
+        /// The base of the exponential backoff between attempts. `maximumBackoff` is its cap.
+        package var initialBackoff: Duration = .milliseconds(10)
+        package var maximumBackoff: Duration = .seconds(1)
         /// The delay per rank before a member proposes a change that every member sees is needed.
         package var rankDelay: Duration = .milliseconds(500)
         /// The number of edits between snapshots.
@@ -98,7 +98,7 @@ package actor MetadataLog {
     private(set) var identity: Identity
     let settings: Settings
     let store: MetadataStore
-    private nonisolated let shown: Mutex<ClusterMetadata?> = Mutex(nil)
+    private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
     /// Until this time, no new background fetch starts because one is in progress. 0 if none is.
     private nonisolated let followingUntil = Atomic<UInt64>(0)
     private nonisolated let unansweredCount: Atomic<Int> = Atomic(0)
@@ -111,7 +111,7 @@ package actor MetadataLog {
     private var savedEditCount = 0
     var sizeLimit: MetadataSizeLimit = MetadataSizeLimit()
     var isStopped = false
-    private var turns = Turns()
+    private var locks = MetadataLocks()
     /// Whether this node founded its cluster during this start.
     package internal(set) var hasFounded = false
     var attempt: ProposalInFlight?
@@ -144,10 +144,10 @@ package actor MetadataLog {
     // MARK: Interface
 
     /// The newest metadata that this node has, or nil before it has found its cluster.
-    package nonisolated var current: ClusterMetadata? { shown.withLock { $0 } }
+    package nonisolated var current: ClusterMetadata? { published.withLock { $0 } }
 
     /// The epoch of `current`, or 0 if there is none.
-    package nonisolated var epoch: UInt64 { shown.withLock { $0?.epoch ?? 0 } }
+    package nonisolated var epoch: UInt64 { published.withLock { $0?.epoch ?? 0 } }
 
     /// Sets the listener, which receives every new value in order, one at a time. Must be called before `start`.
     ///
@@ -169,7 +169,7 @@ package actor MetadataLog {
         let until: UInt64 = followingUntil.load(ordering: .relaxed)
         guard now >= until else { return }
         let doublings: Int = min(4, unansweredCount.load(ordering: .relaxed))
-        let end: UInt64 = now &+ max(1, MetadataLog.nanoseconds(settings.fetchPatience) << doublings)
+        let end: UInt64 = now &+ max(1, MetadataLog.nanoseconds(settings.fetchRetryDelay) << doublings)
         let (isFirst, _) = followingUntil.compareExchange(expected: until, desired: end, ordering: .relaxed)
         guard isFirst else { return }
         unansweredCount.store(doublings + 1, ordering: .relaxed)
@@ -179,14 +179,14 @@ package actor MetadataLog {
     }
 
     /// Sets the client address, if it becomes known only after startup.
-    package func clientsConnect(at address: SocketAddress) async throws {
+    package func setNativeAddress(at address: SocketAddress) async throws {
         guard identity.native != address else { return }
         identity.native = address
         // A sole voter decides immediately. Otherwise the update may have to wait for a majority.
         if metadata?.voters == [identity.id] {
-            await keepOwnEntry()
+            await updateOwnEntry()
         } else {
-            inBackground("metadata-entry") { log in await log.keepOwnEntry() }
+            inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
     }
 
@@ -210,8 +210,8 @@ package actor MetadataLog {
 
     /// Applies a decided edit if it is the next one.
     func learn(_ edit: MetadataEdit) async throws {
-        await enter(.write)
-        defer { leave(.write) }
+        await lock(.write)
+        defer { unlock(.write) }
         guard let before = metadata, edit.epoch == before.epoch + 1 else { return }
         try await advance(edit, from: before)
     }
@@ -226,7 +226,7 @@ package actor MetadataLog {
         recent.append(edit)
         recentByteCount += edit.byteCount
         trimRecent()
-        show(after)
+        publish(after)
         guard savedEditCount >= settings.snapshotInterval else { return }
         do throws(MetadataError) {
             try await store.save(after)
@@ -248,8 +248,8 @@ package actor MetadataLog {
 
     /// Adopts a snapshot if it is newer.
     func adopt(_ snapshot: ClusterMetadata) async throws {
-        await enter(.write)
-        defer { leave(.write) }
+        await lock(.write)
+        defer { unlock(.write) }
         guard snapshot.epoch > metadata?.epoch ?? 0 else { return }
         guard snapshot.clusterName == identity.clusterName,
             metadata == nil || metadata?.clusterID == snapshot.clusterID
@@ -261,7 +261,7 @@ package actor MetadataLog {
         savedEditCount = 0
         recent = []
         recentByteCount = 0
-        show(snapshot)
+        publish(snapshot)
     }
 
     /// Throws if the cluster writes a format version that this node does not support.
@@ -279,19 +279,19 @@ package actor MetadataLog {
         trimRecent()
         savedEditCount = saved.edits.count
         acceptor = saved.acceptor
-        show(saved.metadata)
+        publish(saved.metadata)
     }
 
-    private func show(_ value: ClusterMetadata) {
+    private func publish(_ value: ClusterMetadata) {
         // A newer format may allow more fields in this node's entry, and a node that was declared lost reports back.
         if let before = metadata,
             before.formats < value.formats || value.lostNodes.subtracting(before.lostNodes).contains(identity.id)
         {
-            inBackground("metadata-entry") { log in await log.keepOwnEntry() }
+            inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
         metadata = value
         acceptor.decided(value.epoch)
-        shown.withLock { $0 = value }
+        published.withLock { $0 = value }
         undelivered.append(value)
         if !isDelivering {
             isDelivering = true
@@ -349,18 +349,18 @@ package actor MetadataLog {
     // MARK: Locks
 
     // Actors are reentrant at every await, so operations that must not overlap hold a lock.
-    func enter(_ kind: Turns.Kind) async {
-        if turns.take(kind) { return }
-        await withUnsafeContinuation { turns.wait(kind, $0) }
+    func lock(_ kind: MetadataLocks.Kind) async {
+        if locks.tryAcquire(kind) { return }
+        await withUnsafeContinuation { locks.wait(kind, $0) }
     }
 
-    func leave(_ kind: Turns.Kind) {
-        turns.pass(kind)
+    func unlock(_ kind: MetadataLocks.Kind) {
+        locks.release(kind)
     }
 }
 
 /// FIFO locks for the operations of `MetadataLog` that must not overlap.
-struct Turns {
+struct MetadataLocks {
     enum Kind {
         /// Changing the state and the files.
         case write
@@ -371,13 +371,13 @@ struct Turns {
     private var taken: Set<Kind> = []
     private var waiting: [(kind: Kind, continuation: UnsafeContinuation<Void, Never>)] = []
 
-    mutating func take(_ kind: Kind) -> Bool { taken.insert(kind).inserted }
+    mutating func tryAcquire(_ kind: Kind) -> Bool { taken.insert(kind).inserted }
 
     mutating func wait(_ kind: Kind, _ continuation: UnsafeContinuation<Void, Never>) {
         waiting.append((kind, continuation))
     }
 
-    mutating func pass(_ kind: Kind) {
+    mutating func release(_ kind: Kind) {
         if let index = waiting.firstIndex(where: { $0.kind == kind }) {
             waiting.remove(at: index).continuation.resume()
         } else {

@@ -150,7 +150,7 @@ enum MetadataMessages {
         }
     }
 
-    static func encode(_ answer: EpochAcceptor.Answer) -> [UInt8] {
+    static func encode(_ answer: EpochAcceptor.VoteResponse) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         switch answer {
         case .promised(nil): writer.write(1 as UInt8)
@@ -172,10 +172,10 @@ enum MetadataMessages {
         return writer.array()
     }
 
-    static func decodeAnswer(_ bytes: [UInt8]) throws(DecodingError) -> EpochAcceptor.Answer {
+    static func decodeAnswer(_ bytes: [UInt8]) throws(DecodingError) -> EpochAcceptor.VoteResponse {
         let span: RawSpan = bytes.span.bytes
         var reader = ByteReader(span)
-        let answer: EpochAcceptor.Answer
+        let answer: EpochAcceptor.VoteResponse
         switch try reader.readUInt8() {
         case 1: answer = .promised(nil)
         case 2: answer = .promised(try readProposal(&reader))

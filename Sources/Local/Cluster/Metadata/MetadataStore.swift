@@ -56,7 +56,7 @@ struct MetadataStore: Sendable {
             // The snapshot includes this edit. The node stopped before it could remove the file.
             if epoch <= metadata.epoch { continue }
             guard epoch == metadata.epoch + 1, let bytes = try await record.load() else {
-                throw .damaged(path: edit(metadata.epoch + 1).path, reason: "It is missing")
+                throw .corrupt(path: edit(metadata.epoch + 1).path, reason: "It is missing")
             }
             let edit: MetadataEdit = try decoded(record.path) { () throws(DecodingError) in
                 try MetadataCodec.decodeEdit(bytes)
@@ -140,14 +140,14 @@ struct MetadataStore: Sendable {
     ) throws(MetadataError) -> Value {
         do throws(DecodingError) { return try body() } catch {
             if case .newer = error { throw .newer(path: path, reason: "\(error)") }
-            throw .damaged(path: path, reason: "\(error)")
+            throw .corrupt(path: path, reason: "\(error)")
         }
     }
 }
 
 extension ClusterMetadata {
     /// Loads the metadata of a stopped node from its directory. Returns nil if it has never belonged to a cluster.
-    package static func kept(in directory: String, on disk: any Disk) async throws(MetadataError) -> ClusterMetadata? {
+    package static func load(in directory: String, on disk: any Disk) async throws(MetadataError) -> ClusterMetadata? {
         try await MetadataStore(disk: disk, directory: directory).load()?.metadata
     }
 }

@@ -38,7 +38,7 @@ struct OwnershipEntries {
     }
 
     /// Adds an entry. Returns false if it is not an ownership entry.
-    mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
+    mutating func addEntry(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
         let span: RawSpan = value.span.bytes
         var reader = ByteReader(span)
         switch (path[0], path.count) {

@@ -82,7 +82,7 @@ extension ClusterMetadata {
                 }
             }
         }
-        for keyspace in keyspaces where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+        for keyspace in keyspaces where !ClusterMetadata.builtInKeyspaces.contains(keyspace) {
             if schema.keyspaces[keyspace]?.tables.isEmpty != false { continue }
             for (node, ranges) in moved where member(node)?.state != .left {
                 var entry: RetainedRanges.Entry = retained[keyspace, node]
@@ -146,7 +146,7 @@ extension ClusterMetadata {
             change.uncleared = members.filter { $0.state != .left }.map(\.id)
             set(change)
         }
-        for keyspace in schema.keyspaces.keys where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+        for keyspace in schema.keyspaces.keys where !ClusterMetadata.builtInKeyspaces.contains(keyspace) {
             for member in members where member.state != .left {
                 retained[keyspace, member.id].unconfirmed = .wholeRing
             }

@@ -26,7 +26,7 @@ package actor SchemaFile {
         do throws(DecodingError) {
             return try SchemaCodec.decode(payload.span.bytes)
         } catch {
-            throw .damaged(path: record.path, reason: "\(error)")
+            throw .corrupt(path: record.path, reason: "\(error)")
         }
     }
 

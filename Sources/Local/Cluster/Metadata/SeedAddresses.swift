@@ -5,11 +5,11 @@ package struct SeedAddresses: Equatable, Sendable {
     /// The addresses of all seeds that resolve.
     package var addresses: [SocketAddress]
     /// The host names that do not resolve.
-    package var unknownNames: [String]
+    package var unresolvedNames: [String]
 
     package init(_ addresses: [SocketAddress], unknownNames: [String] = []) {
         self.addresses = addresses
-        self.unknownNames = unknownNames
+        self.unresolvedNames = unknownNames
     }
 }
 
@@ -20,7 +20,7 @@ extension ClusterMetadata {
     }
 
     /// Whether the only node of this cluster should join `other` instead. If both are unused, the larger ID yields.
-    package func givesWay(to other: ClusterMetadata) -> Bool {
+    package func yields(to other: ClusterMetadata) -> Bool {
         guard isUnused, clusterName == other.clusterName, clusterID != other.clusterID else { return false }
         return !other.isUnused || NodeID(other.clusterID) < NodeID(clusterID)
     }

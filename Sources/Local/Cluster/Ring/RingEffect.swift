@@ -40,7 +40,7 @@ struct RingEffect: Sendable {
 /// The rings that the changes in progress lead to, each built on first use.
 ///
 /// A ring is identified by a mask with one bit per effect. A set bit means that the change is applied in that ring.
-struct ComingRings {
+struct PendingRings {
     let effects: [RingEffect]
     private let members: [Member]
     private let nodes: [RingNode]

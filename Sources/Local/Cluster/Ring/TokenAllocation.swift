@@ -31,10 +31,10 @@ package enum TokenAllocation {
         if neighbours.isEmpty {
             chosen = LocalNode.evenTokens(count, offset: seed)
         } else {
-            var cut = RingCut(neighbours: neighbours, rack: rack, replicationFactor: replicationFactor)
-            let gifts: [Gift] = cut.gifts(count)
+            var cut = AllocationRing(neighbours: neighbours, rack: rack, replicationFactor: replicationFactor)
+            let gifts: [TokenTransfer] = cut.transfers(count)
             for gift in gifts {
-                cut.take(gift, weighs: cut.entries.count <= weighedTokenCount, keeping: keptShare)
+                cut.apply(gift, weighs: cut.entries.count <= weighedTokenCount, keeping: keptShare)
             }
             chosen = cut.newTokens
         }
@@ -56,14 +56,14 @@ package enum TokenAllocation {
 }
 
 /// The share of the ring that one owner gives to the new node with one token.
-private struct Gift {
+private struct TokenTransfer {
     let owner: Int
     /// A fraction of the ring, from 0 to 1.
     let share: Double
 }
 
 /// The ring of one datacenter while the tokens of a new node are inserted.
-private struct RingCut {
+private struct AllocationRing {
     struct Entry {
         let ordinal: UInt64
         let owner: Int
@@ -98,7 +98,7 @@ private struct RingCut {
         self.replicationFactor = replicationFactor
         self.held = [Double](repeating: 0, count: neighbours.count + 1)
         for start in self.entries.indices {
-            count(HolderWalk(self, from: start), RingCut.share(self.entries, start))
+            count(ReplicaWalk(self, from: start), AllocationRing.share(self.entries, start))
         }
     }
 
@@ -114,10 +114,10 @@ private struct RingCut {
         return Double(entries[index].ordinal &- before) * 0x1p-64
     }
 
-    private func share(_ index: Int) -> Double { RingCut.share(entries, index) }
+    private func share(_ index: Int) -> Double { AllocationRing.share(entries, index) }
 
     /// Returns what each owner gives up: its excess over a share proportional to its token count.
-    func gifts(_ count: Int) -> [Gift] {
+    func transfers(_ count: Int) -> [TokenTransfer] {
         let total = Double(tokenCounts.reduce(count, +))
         var excess: [Double] = tokenCounts.map { -Double($0) / total }
         for index in entries.indices { excess[entries[index].owner] += share(index) }
@@ -131,19 +131,19 @@ private struct RingCut {
         // With more owners than tokens, some owners give nothing, and the others make up their part.
         let asked: Double = excess.indices.reduce(0) { cuts[$1] > 0 ? $0 + max(0, excess[$1]) : $0 }
         let wanted: Double = Double(count) / total
-        var gifts: [Gift] = []
+        var gifts: [TokenTransfer] = []
         // Round robin, so that no owner gives everything before another has started.
         for turn in 0..<count {
             for owner in excess.indices where turn < cuts[owner] {
                 let part: Double = asked > 0 ? max(0, excess[owner]) / asked : 0
-                gifts.append(Gift(owner: owner, share: wanted * part / Double(cuts[owner])))
+                gifts.append(TokenTransfer(owner: owner, share: wanted * part / Double(cuts[owner])))
             }
         }
         return gifts
     }
 
     /// Splits one range of the gift's owner.
-    mutating func take(_ gift: Gift, weighs: Bool, keeping keptShare: Double) {
+    mutating func apply(_ gift: TokenTransfer, weighs: Bool, keeping keptShare: Double) {
         let wanted: Double = gift.share + owed
         let ranges: [Int] = entries.indices.filter { entries[$0].owner == gift.owner }
             .sorted { (share($1), $0) < (share($0), $1) }
@@ -152,16 +152,16 @@ private struct RingCut {
         guard !fitting.isEmpty else {
             let share: Double = share(largest) * (1 - keptShare)
             owed = wanted - share
-            cut(largest, share)
+            split(largest, share)
             return
         }
         owed = 0
-        guard weighs, fitting.count > 1 else { return cut(fitting[0], wanted) }
-        var best: RingCut?
+        guard weighs, fitting.count > 1 else { return split(fitting[0], wanted) }
+        var best: AllocationRing?
         var least = Double.infinity
         for index in fitting {
-            var tried: RingCut = self
-            tried.cut(index, wanted)
+            var tried: AllocationRing = self
+            tried.split(index, wanted)
             let unevenness: Double = tried.held.reduce(0) { $0 + $1 * $1 }
             if unevenness < least { (best, least) = (tried, unevenness) }
         }
@@ -172,11 +172,11 @@ private struct RingCut {
     ///
     /// Replicas change only for ranges whose ring walk reaches the new token, and those directly precede it. If the
     /// walk from one start ends before the token, so do the walks from all earlier starts.
-    private mutating func cut(_ index: Int, _ part: Double) {
+    private mutating func split(_ index: Int, _ part: Double) {
         let before: UInt64 = entries[index == 0 ? entries.count - 1 : index - 1].ordinal
         let ordinal: UInt64 = before &+ UInt64(min(max(1, part * 0x1p64), 0x1p63))
         let place: Int = entries.firstIndex { $0.ordinal > ordinal } ?? entries.count
-        let old: RingCut = self
+        let old: AllocationRing = self
         entries.insert(Entry(ordinal: ordinal, owner: newcomer), at: place)
         let count: Int = entries.count
         let next: Int = place + 1 == count ? 0 : place + 1
@@ -184,7 +184,7 @@ private struct RingCut {
         recount(place, nil, old)
         var start: Int = place == 0 ? count - 1 : place - 1
         while start != next {
-            let walk = HolderWalk(self, from: start)
+            let walk = ReplicaWalk(self, from: start)
             guard walk.visits(place, of: count) else { break }
             recount(start, place, old)
             start = start == 0 ? count - 1 : start - 1
@@ -193,44 +193,44 @@ private struct RingCut {
 
     /// Updates `held` for a range by replacing its load from before the token at `place` was inserted with its current
     /// load.
-    private mutating func recount(_ start: Int, _ place: Int?, _ old: RingCut) {
+    private mutating func recount(_ start: Int, _ place: Int?, _ old: AllocationRing) {
         if let place {
             let former: Int = start > place ? start - 1 : start
-            count(HolderWalk(old, from: former), -old.share(former))
+            count(ReplicaWalk(old, from: former), -old.share(former))
         }
-        count(HolderWalk(self, from: start), share(start))
+        count(ReplicaWalk(self, from: start), share(start))
     }
 
-    private mutating func count(_ walk: HolderWalk, _ share: Double) {
-        for holder in walk.holders { held[holder] += share }
+    private mutating func count(_ walk: ReplicaWalk, _ share: Double) {
+        for holder in walk.replicas { held[holder] += share }
     }
 
     /// The ring walk that finds the replicas of the range that ends at an entry.
-    private struct HolderWalk {
+    private struct ReplicaWalk {
         let start: Int
-        private(set) var holders: [Int] = []
+        private(set) var replicas: [Int] = []
         /// The number of entries that the walk visited.
         private(set) var length = 0
 
-        init(_ ring: RingCut, from start: Int) {
+        init(_ ring: AllocationRing, from start: Int) {
             self.start = start
             var racks: [Int] = []
             var repeatsLeft: Int = ring.replicationFactor - ring.rackCount
             let copies: Int = min(ring.replicationFactor, ring.racks.count)
             var index: Int = start
             // The new node may have no token yet, so a full lap may find fewer nodes than the replication factor.
-            while holders.count < copies, length < ring.entries.count {
+            while replicas.count < copies, length < ring.entries.count {
                 let owner: Int = ring.entries[index].owner
                 index = index + 1 == ring.entries.count ? 0 : index + 1
                 length += 1
-                if holders.contains(owner) { continue }
+                if replicas.contains(owner) { continue }
                 if racks.contains(ring.racks[owner]) {
                     if repeatsLeft <= 0 { continue }
                     repeatsLeft -= 1
                 } else {
                     racks.append(ring.racks[owner])
                 }
-                holders.append(owner)
+                replicas.append(owner)
             }
         }
 

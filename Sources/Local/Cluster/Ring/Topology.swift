@@ -21,7 +21,7 @@ package final class Topology: Sendable {
     /// The ring of the current token owners.
     private let ring: TokenRing
     /// The rings that the changes in progress lead to.
-    private let coming: Mutex<ComingRings>
+    private let pendingRings: Mutex<PendingRings>
     /// The indexes of the nodes that are permanently dead if the changes in progress succeed.
     private let dead: [Int]
     /// The effective replication of each keyspace. It lags behind the schema while data is streamed to new replicas.
@@ -61,11 +61,11 @@ package final class Topology: Sendable {
         self.localDatacenter = indexes[local].map { sorted[$0].datacenter } ?? ""
         self.datacenters = datacenters
         let effects: [RingEffect] = RingEffect.effects(of: changes, on: sorted, indexes)
-        var coming = ComingRings(
+        var coming = PendingRings(
             effects, members: sorted, nodes: Topology.nodes(sorted, datacenters), datacenterCount: datacenters.count)
         self.ring = coming.ring(0)
         self.dead = effects.compactMap(\.dead)
-        self.coming = Mutex(coming)
+        self.pendingRings = Mutex(coming)
     }
 
     private static func nodes(_ members: [Member], _ datacenters: [String]) -> [RingNode] {
@@ -167,7 +167,7 @@ package final class Topology: Sendable {
         let strategy: ReplicationStrategy = key.strategy
         let rule: PlacementRule = rule(for: strategy)
         var known: [PlacedNodes: ReplicaSet] = [:]
-        return coming.withLock { coming in
+        return pendingRings.withLock { coming in
             let wanted: [TokenRing] = coming.wanted.map { coming.ring($0) }
             let ends: [Token] = Topology.ends(wanted, coming.effects.map(\.handedOver))
             let sets: [ReplicaSet] = ends.map { end in
@@ -249,7 +249,7 @@ package final class Topology: Sendable {
             return moves(from: strategy, to: target)
         }
         let rule: PlacementRule = rule(for: strategy)
-        return coming.withLock { coming in
+        return pendingRings.withLock { coming in
             guard let index = coming.effects.firstIndex(where: { $0.change == change }) else { return [] }
             return moves(from: (coming.ring(0), rule), to: (coming.ring(1 << UInt64(index)), rule))
         }
@@ -290,7 +290,7 @@ package final class Topology: Sendable {
     ///
     /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
-        coming.withLock { coming in
+        pendingRings.withLock { coming in
             guard let own = coming.effects.firstIndex(where: { $0.change == change }) else { return nil }
             let others: [Int] = coming.effects.indices.filter { $0 != own }
             guard let first = others.first else { return nil }

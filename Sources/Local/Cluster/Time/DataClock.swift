@@ -13,7 +13,7 @@ import Synchronization
 /// Shared by all shards of a node.
 public final class DataClock: Sendable {
     /// Synchronized clocks differ by less than this.
-    package static let honestMicroseconds: Int64 = 500_000
+    package static let maximumSkewMicroseconds: Int64 = 500_000
     /// How far `last` is advanced for per-partition timestamps, so that shards rarely write to it. This is less than
     /// any client needs between a response and its next request.
     private static var leaseMicroseconds: Int64 { 8 }
@@ -29,7 +29,7 @@ public final class DataClock: Sendable {
     /// The time of most members minus the monotonic clock, as of the last skew measurement. `.min` before the first.
     private let agreedOffset: Atomic<Int64> = Atomic(.min)
     private let isRefused = Atomic<Bool>(false)
-    private let held = Mutex(ClockStanding())
+    private let held = Mutex(ClockSkew())
 
     package init(time: any TimeSource) {
         self.time = time
@@ -44,7 +44,7 @@ public final class DataClock: Sendable {
         if isRefused.load(ordering: .relaxed) { return now }
         var known: Int64 = last.load(ordering: .relaxed)
         while true {
-            let isPutBack: Bool = isPutBack(known, now)
+            let isPutBack: Bool = wasSetBack(known, now)
             if isPutBack { resume(after: known) }
             let wanted: Int64 = isPutBack ? now : max(now, known &+ 1)
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
@@ -69,7 +69,7 @@ public final class DataClock: Sendable {
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
         let wanted: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
-        guard !needsCare, !isPutBack(max(wanted &- 1, last.load(ordering: .relaxed)), now) else { return next() }
+        guard !needsCare, !wasSetBack(max(wanted &- 1, last.load(ordering: .relaxed)), now) else { return next() }
         if wanted > given.load(ordering: .acquiring) {
             let leased: Int64 = max(wanted, now &+ DataClock.leaseMicroseconds)
             last.max(leased, ordering: .relaxed)
@@ -83,7 +83,7 @@ public final class DataClock: Sendable {
     public var current: Int64 {
         let now: Int64 = self.now
         let known: Int64 = last.load(ordering: .relaxed)
-        guard isPutBack(known, now) else { return max(now, known) }
+        guard wasSetBack(known, now) else { return max(now, known) }
         // Reset immediately. Otherwise peers would adopt the wrong time once it is close enough to theirs.
         resume(after: known)
         _ = last.compareExchange(expected: known, desired: now, ordering: .relaxed)
@@ -91,11 +91,11 @@ public final class DataClock: Sendable {
     }
 
     /// Whether the clock was set back since a timestamp was assigned or seen.
-    private func isPutBack(_ known: Int64, _ now: Int64) -> Bool {
+    private func wasSetBack(_ known: Int64, _ now: Int64) -> Bool {
         #if PLANTS
-        if Plant.isOn(.takeForeignTime) { return false }
+        if InjectedBug.isEnabled(.takeForeignTime) { return false }
         #endif
-        return known &- now > DataClock.honestMicroseconds
+        return known &- now > DataClock.maximumSkewMicroseconds
     }
 
     /// Advances to a peer's clock, unless it is further ahead than a synchronized clock can be.
@@ -103,9 +103,9 @@ public final class DataClock: Sendable {
     /// Hot: once per internode frame.
     package func observe(_ timestamp: Int64) {
         guard timestamp > min(last.load(ordering: .relaxed), lastForAll.load(ordering: .relaxed)) else { return }
-        var isHonest: Bool = timestamp &- now < DataClock.honestMicroseconds
+        var isHonest: Bool = timestamp &- now < DataClock.maximumSkewMicroseconds
         #if PLANTS
-        if Plant.isOn(.takeForeignTime) { isHonest = true }
+        if InjectedBug.isEnabled(.takeForeignTime) { isHonest = true }
         #endif
         guard isHonest else { return }
         last.max(timestamp, ordering: .relaxed)
@@ -137,17 +137,17 @@ public final class DataClock: Sendable {
     }
 
     /// The latest timestamp that may have been assigned, or 0 before the first.
-    var latestGiven: Int64 {
+    var latestAssigned: Int64 {
         max(given.load(ordering: .relaxed), givenAhead ?? 0)
     }
 
     // MARK: Skew
 
     /// The skew of this clock relative to the peers. Safe to read from any loop.
-    package var standing: ClockStanding { held.withLock { $0 } }
+    package var skew: ClockSkew { held.withLock { $0 } }
 
     /// Whether this clock has been compared with the peers since startup.
-    package var hasStanding: Bool { agreedOffset.load(ordering: .relaxed) != .min }
+    package var hasMeasuredSkew: Bool { agreedOffset.load(ordering: .relaxed) != .min }
 
     /// Like `current`, but the time of most members if this clock is far off. A jump counts only after the next
     /// measurement.
@@ -155,7 +155,7 @@ public final class DataClock: Sendable {
         let (offset, own): (Int64, Int64) = (agreedOffset.load(ordering: .relaxed), current)
         if offset == .min { return own }
         let expected: Int64 = monotonicMicroseconds &+ offset
-        return (own &- expected).magnitude < DataClock.honestMicroseconds.magnitude ? own : expected
+        return (own &- expected).magnitude < DataClock.maximumSkewMicroseconds.magnitude ? own : expected
     }
 
     /// Whether this clock is far from those of most members. Hot: once per write.
@@ -174,7 +174,7 @@ public final class DataClock: Sendable {
         isRefused.load(ordering: .relaxed) || aheadUntil.load(ordering: .relaxed) != 0
     }
 
-    package func take(_ standing: ClockStanding) {
+    package func apply(_ standing: ClockSkew) {
         held.withLock { $0 = standing }
         correction.store(standing.correctionMicroseconds, ordering: .relaxed)
         isRefused.store(standing.isFarOff, ordering: .relaxed)

@@ -65,17 +65,17 @@ public final class HybridClock: Sendable {
 
     /// Why this clock is too far ahead for peers to follow, or nil if it is not.
     package var futureFault: String? {
-        let ahead: Int64 = data.standing.aheadMicroseconds
+        let ahead: Int64 = data.skew.aheadMicroseconds
         let lead: Int64 = current &- time.wallMicroseconds &+ ahead
         guard lead > maximumDrift else { return nil }
         return ahead > 0
-            ? "its clock is \(ClockStanding.words(lead)); correct the clock and restart the node"
-            : "its clock was set back, and its last timestamp is \(ClockStanding.words(lead)); restart the node"
+            ? "its clock is \(ClockSkew.describeOffset(lead)); correct the clock and restart the node"
+            : "its clock was set back, and its last timestamp is \(ClockSkew.describeOffset(lead)); restart the node"
     }
 
     /// Whether a node's clock is known to be too far ahead for this one to follow it.
     package func cannotFollow(_ node: NodeID) -> Bool {
-        data.standing.others.contains { $0.node == node && $0.aheadMicroseconds > maximumDrift }
+        data.skew.skewedPeers.contains { $0.node == node && $0.aheadMicroseconds > maximumDrift }
     }
 
     /// Advances to a peer's clock. A clock that is too far ahead is ignored, so that one broken clock does not move all

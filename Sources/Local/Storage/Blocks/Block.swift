@@ -23,15 +23,15 @@ final class Block: CachedPart, @unchecked Sendable {
     /// - Parameter isUnpacked: true if `BlockUnpacker` produced the bytes, in which case they are already validated.
     init(
         adopting memory: UnsafeMutableRawBufferPointer, at fileOffset: Int, isUnpacked: Bool = false
-    ) throws(BlockDamage) {
+    ) throws(BlockCorruption) {
         guard let start = memory.baseAddress, memory.count >= 4 else {
             memory.deallocate()
-            throw BlockDamage(offset: fileOffset, reason: "a block is empty")
+            throw BlockCorruption(offset: fileOffset, reason: "a block is empty")
         }
         let count = Int(UInt32(bigEndian: start.loadUnaligned(fromByteOffset: memory.count - 4, as: UInt32.self)))
         guard count > 0, count <= (memory.count - 4) / 12 else {
             memory.deallocate()
-            throw BlockDamage(offset: fileOffset, reason: "a block has an impossible number of segments")
+            throw BlockCorruption(offset: fileOffset, reason: "a block has an impossible number of segments")
         }
         self.base = UnsafeRawPointer(start)
         self.segmentCount = count
@@ -43,7 +43,7 @@ final class Block: CachedPart, @unchecked Sendable {
             expensively { require(isWellFormed(), "a packed block becomes a whole one") }
             return
         }
-        guard isWellFormed() else { throw BlockDamage(offset: fileOffset, reason: "a block has a broken structure") }
+        guard isWellFormed() else { throw BlockCorruption(offset: fileOffset, reason: "a block has a broken structure") }
     }
 
     deinit {
@@ -124,12 +124,12 @@ final class Block: CachedPart, @unchecked Sendable {
     /// Returns the last row at or before (token, key, clustering), or nil if there is none.
     ///
     /// Hot: once or twice per point read, in index blocks.
-    func floor(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) -> BlockPlace? {
+    func floor(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) -> BlockRowPosition? {
         var index: Int = lowerBound(ordinal, key)
         if index < segmentCount, self.ordinal(index) == ordinal {
             let segment: BlockSegment = self.segment(index)
             if ByteOrder.compare(segment.key, key) == 0, let (row, body) = segment.floor(clustering) {
-                return BlockPlace(segment: index, row: row, body: body)
+                return BlockRowPosition(segment: index, row: row, body: body)
             }
         }
         while index > 0 {
@@ -137,53 +137,53 @@ final class Block: CachedPart, @unchecked Sendable {
             let segment: BlockSegment = self.segment(index)
             if segment.rowCount > 0 {
                 let last: Int = segment.rowCount &- 1
-                return BlockPlace(segment: index, row: last, body: segment.body(of: last))
+                return BlockRowPosition(segment: index, row: last, body: segment.body(of: last))
             }
         }
         return nil
     }
 
     /// The first row of the block; nil when it has none.
-    var firstPlace: BlockPlace? { place(after: -1, lastRow: 0) }
+    var firstPosition: BlockRowPosition? { position(after: -1, lastRow: 0) }
 
     /// Returns the row after `place`, crossing segment boundaries, or nil at the end of the block.
-    func place(after place: BlockPlace) -> BlockPlace? {
+    func position(after place: BlockRowPosition) -> BlockRowPosition? {
         let segment: BlockSegment = self.segment(place.segment)
         if place.row + 1 < segment.rowCount {
-            return BlockPlace(segment: place.segment, row: place.row + 1, body: segment.body(of: place.row + 1))
+            return BlockRowPosition(segment: place.segment, row: place.row + 1, body: segment.body(of: place.row + 1))
         }
-        return self.place(after: place.segment, lastRow: 0)
+        return self.position(after: place.segment, lastRow: 0)
     }
 
-    private func place(after segmentIndex: Int, lastRow: Int) -> BlockPlace? {
+    private func position(after segmentIndex: Int, lastRow: Int) -> BlockRowPosition? {
         var index: Int = segmentIndex + 1
         while index < segmentCount {
             let segment: BlockSegment = self.segment(index)
-            if segment.rowCount > 0 { return BlockPlace(segment: index, row: 0, body: segment.body(of: 0)) }
+            if segment.rowCount > 0 { return BlockRowPosition(segment: index, row: 0, body: segment.body(of: 0)) }
             index += 1
         }
         return nil
     }
 
     /// The row before `place`; nil at the start of the block.
-    func place(before place: BlockPlace) -> BlockPlace? {
+    func position(before place: BlockRowPosition) -> BlockRowPosition? {
         if place.row > 0 {
             let segment: BlockSegment = self.segment(place.segment)
-            return BlockPlace(segment: place.segment, row: place.row - 1, body: segment.body(of: place.row - 1))
+            return BlockRowPosition(segment: place.segment, row: place.row - 1, body: segment.body(of: place.row - 1))
         }
         return lastPlace(before: place.segment)
     }
 
     /// The last row of the block; nil when it has none.
-    var lastPlace: BlockPlace? { lastPlace(before: segmentCount) }
+    var lastPosition: BlockRowPosition? { lastPlace(before: segmentCount) }
 
-    private func lastPlace(before segmentIndex: Int) -> BlockPlace? {
+    private func lastPlace(before segmentIndex: Int) -> BlockRowPosition? {
         var index: Int = segmentIndex - 1
         while index >= 0 {
             let segment: BlockSegment = self.segment(index)
             if segment.rowCount > 0 {
                 let last: Int = segment.rowCount - 1
-                return BlockPlace(segment: index, row: last, body: segment.body(of: last))
+                return BlockRowPosition(segment: index, row: last, body: segment.body(of: last))
             }
             index -= 1
         }
@@ -210,7 +210,7 @@ final class Block: CachedPart, @unchecked Sendable {
 }
 
 /// One row of a block: its segment, its index in the segment, and its body.
-struct BlockPlace {
+struct BlockRowPosition {
     var segment: Int
     var row: Int
     var body: UnsafeRawBufferPointer

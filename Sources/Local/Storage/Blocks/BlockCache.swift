@@ -70,15 +70,15 @@ public final class BlockCache {
     private var main = Queue()
     private var entryCount = 0
     /// The ghost entries: hashes of blocks evicted from the small queue, each with its eviction sequence number.
-    private var departed: [(hash: UInt64, number: Int)]
-    private var departureCount = 0
+    private var ghosts: [(hash: UInt64, number: Int)]
+    private var ghostSequenceNumber = 0
     let decompressor = BlockDecompressor()
     /// A buffer for the on-disk bytes of blocks that are read on the event loop.
     private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
 
     public init(byteLimit: Int) {
         self.byteLimit = max(0, byteLimit)
-        self.departed = [(hash: UInt64, number: Int)](repeating: (0, -1 << 40), count: 256)
+        self.ghosts = [(hash: UInt64, number: Int)](repeating: (0, -1 << 40), count: 256)
         buckets.initialize(repeating: -1)
     }
 
@@ -151,7 +151,7 @@ public final class BlockCache {
         let hash: UInt64 = BlockCache.hash(file, offset)
         let index: Int32 = takeFreeSlot()
         let bucket: Int = Int(truncatingIfNeeded: hash) & (buckets.count - 1)
-        let wasHere: Bool = hasDepartedLately(hash)
+        let wasHere: Bool = isRecentGhost(hash)
         slots[Int(index)] = Slot(
             file: file, offset: offset, part: part, isInMain: wasHere, nextInBucket: buckets[bucket])
         buckets[bucket] = index
@@ -200,8 +200,8 @@ public final class BlockCache {
             return
         }
         let hash: UInt64 = BlockCache.hash(slots[Int(index)].file, slots[Int(index)].offset)
-        departureCount += 1
-        departed[Int(truncatingIfNeeded: hash >> 20) & (departed.count - 1)] = (hash, departureCount)
+        ghostSequenceNumber += 1
+        ghosts[Int(truncatingIfNeeded: hash >> 20) & (ghosts.count - 1)] = (hash, ghostSequenceNumber)
         free(index)
         evictionCount += 1
     }
@@ -220,9 +220,9 @@ public final class BlockCache {
     }
 
     /// Whether a block was evicted from the small queue within the last `entryCount` evictions (at least 16).
-    private func hasDepartedLately(_ hash: UInt64) -> Bool {
-        let entry: (hash: UInt64, number: Int) = departed[Int(truncatingIfNeeded: hash >> 20) & (departed.count - 1)]
-        return entry.hash == hash && departureCount - entry.number < max(16, entryCount)
+    private func isRecentGhost(_ hash: UInt64) -> Bool {
+        let entry: (hash: UInt64, number: Int) = ghosts[Int(truncatingIfNeeded: hash >> 20) & (ghosts.count - 1)]
+        return entry.hash == hash && ghostSequenceNumber - entry.number < max(16, entryCount)
     }
 
     // MARK: Slots and queues
@@ -316,7 +316,7 @@ public final class BlockCache {
         buckets.deallocate()
         buckets = UnsafeMutableBufferPointer<Int32>.allocate(capacity: count)
         buckets.initialize(repeating: -1)
-        departed = [(hash: UInt64, number: Int)](repeating: (0, -1 << 40), count: count)
+        ghosts = [(hash: UInt64, number: Int)](repeating: (0, -1 << 40), count: count)
         for index in 0..<slotCount where slots[index].part != nil {
             let hash: UInt64 = BlockCache.hash(slots[index].file, slots[index].offset)
             let bucket: Int = Int(truncatingIfNeeded: hash) & (count - 1)

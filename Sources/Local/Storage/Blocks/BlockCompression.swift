@@ -112,7 +112,7 @@ final class BlockDecompressor {
     }
 
     /// Returns a buffer for a packed block, valid until the next call.
-    func room(_ byteCount: Int) -> UnsafeMutableRawBufferPointer {
+    func buffer(_ byteCount: Int) -> UnsafeMutableRawBufferPointer {
         if packed.count < byteCount || packed.count > max(byteCount, BlockDecompressor.keptByteCount) {
             packed.deallocate()
             packed = UnsafeMutableRawBufferPointer.allocate(byteCount: max(byteCount, 64 * 1_024), alignment: 16)

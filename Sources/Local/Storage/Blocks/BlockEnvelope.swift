@@ -76,10 +76,10 @@ enum BlockEnvelope {
     /// Verifies a stored part and returns its contents in new memory, which the caller must free.
     static func open(
         _ stored: UnsafeRawBufferPointer, at offset: Int, decompressor: BlockDecompressor
-    ) throws(BlockDamage) -> UnsafeMutableRawBufferPointer {
+    ) throws(BlockCorruption) -> UnsafeMutableRawBufferPointer {
         let part: StoredPart = try StoredPart(stored, at: offset)
         guard !part.isPacked else {
-            throw BlockDamage(offset: offset, reason: "a block has an unexpected type")
+            throw BlockCorruption(offset: offset, reason: "a block has an unexpected type")
         }
         return try decompress(part, at: offset, decompressor, nil)
     }
@@ -90,7 +90,7 @@ enum BlockEnvelope {
     static func openBlock(
         _ stored: UnsafeRawBufferPointer, at offset: Int, decompressor: BlockDecompressor,
         dictionary: BlockDictionary? = nil
-    ) throws(BlockDamage) -> Block {
+    ) throws(BlockCorruption) -> Block {
         let part: StoredPart = try StoredPart(stored, at: offset)
         guard part.isPacked else {
             return try Block(adopting: try decompress(part, at: offset, decompressor, dictionary), at: offset)
@@ -99,25 +99,25 @@ enum BlockEnvelope {
         if part.kind == .plain {
             unpacked = BlockUnpacker.unpack(part.payload)
         } else {
-            let packed: UnsafeMutableRawBufferPointer = decompressor.room(part.rawByteCount)
+            let packed: UnsafeMutableRawBufferPointer = decompressor.buffer(part.rawByteCount)
             guard decompressor.decompress(part.payload, part.kind, into: packed, dictionary: dictionary) else {
-                throw BlockDamage(offset: offset, reason: "a block cannot be decompressed")
+                throw BlockCorruption(offset: offset, reason: "a block cannot be decompressed")
             }
             unpacked = BlockUnpacker.unpack(UnsafeRawBufferPointer(packed))
         }
-        guard let unpacked else { throw BlockDamage(offset: offset, reason: "a packed block has a broken structure") }
+        guard let unpacked else { throw BlockCorruption(offset: offset, reason: "a packed block has a broken structure") }
         return try Block(adopting: unpacked, at: offset, isUnpacked: true)
     }
 
     private static func decompress(
         _ part: StoredPart, at offset: Int, _ decompressor: BlockDecompressor, _ dictionary: BlockDictionary?
-    ) throws(BlockDamage) -> UnsafeMutableRawBufferPointer {
+    ) throws(BlockCorruption) -> UnsafeMutableRawBufferPointer {
         let count: Int = part.rawByteCount
         let target = UnsafeMutableRawBufferPointer.allocate(byteCount: max(1, count), alignment: 16)
         let wanted = UnsafeMutableRawBufferPointer(start: target.baseAddress, count: count)
         guard decompressor.decompress(part.payload, part.kind, into: wanted, dictionary: dictionary) else {
             target.deallocate()
-            throw BlockDamage(offset: offset, reason: "a block cannot be decompressed")
+            throw BlockCorruption(offset: offset, reason: "a block cannot be decompressed")
         }
         return wanted
     }
@@ -129,14 +129,14 @@ enum BlockEnvelope {
         var isPacked: Bool
         var rawByteCount: Int
 
-        init(_ stored: UnsafeRawBufferPointer, at offset: Int) throws(BlockDamage) {
+        init(_ stored: UnsafeRawBufferPointer, at offset: Int) throws(BlockCorruption) {
             guard let start = stored.baseAddress, stored.count >= trailerByteCount else {
-                throw BlockDamage(offset: offset, reason: "a block is shorter than its trailer")
+                throw BlockCorruption(offset: offset, reason: "a block is shorter than its trailer")
             }
             let checked = UnsafeRawBufferPointer(start: start, count: stored.count - 4)
             let sum = UInt32(bigEndian: start.loadUnaligned(fromByteOffset: stored.count - 4, as: UInt32.self))
             guard checksum(of: checked, at: offset) == sum else {
-                throw BlockDamage(offset: offset, reason: "the checksum of a block does not match")
+                throw BlockCorruption(offset: offset, reason: "the checksum of a block does not match")
             }
             let count = Int(UInt32(bigEndian: start.loadUnaligned(fromByteOffset: stored.count - 8, as: UInt32.self)))
             let kind: UInt8 = stored[stored.count - trailerByteCount]
@@ -144,7 +144,7 @@ enum BlockEnvelope {
             guard let known = BlockKind(rawValue: kind & ~packedMark), count <= rawByteCountLimit,
                 known != .lz4 || count <= (payload.count + 1) &* 256
             else {
-                throw BlockDamage(offset: offset, reason: "the trailer of a block is invalid")
+                throw BlockCorruption(offset: offset, reason: "the trailer of a block is invalid")
             }
             self.kind = known
             isPacked = kind & packedMark != 0
@@ -154,7 +154,7 @@ enum BlockEnvelope {
 }
 
 /// Corruption in a block. The caller, which knows the file, converts it to a `StorageError`.
-struct BlockDamage: Error {
+struct BlockCorruption: Error {
     var offset: Int
     var reason: String
 }

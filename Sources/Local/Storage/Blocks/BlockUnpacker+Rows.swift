@@ -13,13 +13,13 @@ extension BlockUnpacker {
         for index in 0..<rowCount {
             var shared = 0
             if index % BlockSegment.restartInterval != 0 {
-                guard let count = takeLength(&lengths, lengthsEnd), count <= previousCount else { return false }
+                guard let count = readCheckedLength(&lengths, lengthsEnd), count <= previousCount else { return false }
                 shared = count
             } else if rowCount > BlockSegment.restartInterval {
                 (restarts + index / BlockSegment.restartInterval &* 4)
                     .storeBytes(of: UInt32(truncatingIfNeeded: target - start).bigEndian, as: UInt32.self)
             }
-            guard let suffixCount = takeLength(&lengths, lengthsEnd), suffixCount <= keysEnd - keys,
+            guard let suffixCount = readCheckedLength(&lengths, lengthsEnd), suffixCount <= keysEnd - keys,
                 unpackRow(shared, suffixCount)
             else { return false }
             previousCount = shared &+ suffixCount
@@ -30,7 +30,7 @@ extension BlockUnpacker {
     @inline(__always)
     private mutating func unpackRow(_ shared: Int, _ suffixCount: Int) -> Bool {
         guard traits.contains(.rows) else {
-            guard let count = takeLength(&lengths, lengthsEnd), count <= end - bodies,
+            guard let count = readCheckedLength(&lengths, lengthsEnd), count <= end - bodies,
                 beginRow(shared, suffixCount, bodyCount: count)
             else { return false }
             copy(count, from: bodies)
@@ -41,18 +41,18 @@ extension BlockUnpacker {
         let number = Int(lengths.load(as: UInt8.self))
         lengths += 1
         guard number <= shapeCount else { return false }
-        if number == 0 { return unpackWhole(shared, suffixCount) }
+        if number == 0 { return unpackUnsplitRow(shared, suffixCount) }
         let shape: RowShape = shapes[number &- 1]
         var place: UnsafeRawPointer = lengths
         var (lengthsByteCount, valuesByteCount): (Int, Int) = (0, 0)
         for _ in 0..<shape.valueCount {
-            guard let count = takeLength(&place, lengthsEnd) else { return false }
+            guard let count = readCheckedLength(&place, lengthsEnd) else { return false }
             lengthsByteCount &+= vintByteCount(count)
             valuesByteCount &+= count
             guard valuesByteCount <= end - bodies else { return false }
         }
         let bodyCount: Int = shape.fixedByteCount &+ lengthsByteCount &+ valuesByteCount
-        guard beginRow(shared, suffixCount, bodyCount: bodyCount), let change = takeTime() else { return false }
+        guard beginRow(shared, suffixCount, bodyCount: bodyCount), let change = readTimeDelta() else { return false }
         time &+= change
         target.storeBytes(of: shape.flags, as: UInt8.self)
         (target + 1).storeBytes(of: time.bigEndian, as: Int64.self)
@@ -79,8 +79,8 @@ extension BlockUnpacker {
 
     /// Unpacks a row without a shape, for which only the timestamp is stored separately.
     @inline(never)
-    private mutating func unpackWhole(_ shared: Int, _ suffixCount: Int) -> Bool {
-        guard let count = takeLength(&lengths, lengthsEnd), count < end - bodies, let change = takeTime(),
+    private mutating func unpackUnsplitRow(_ shared: Int, _ suffixCount: Int) -> Bool {
+        guard let count = readCheckedLength(&lengths, lengthsEnd), count < end - bodies, let change = readTimeDelta(),
             beginRow(shared, suffixCount, bodyCount: count &+ PackedBlock.rowHeadByteCount)
         else { return false }
         time &+= change
@@ -138,20 +138,20 @@ extension BlockUnpacker {
         var own: Int64 = time
         var life: UInt32 = 0
         if cell & RowShape.ownTimestamp != 0 {
-            guard let change = takeTime() else { return false }
+            guard let change = readTimeDelta() else { return false }
             own &+= change
             target.storeBytes(of: own.bigEndian, as: Int64.self)
             target += 8
         }
         if cell & RowShape.expiring != 0 {
-            guard let change = takeTime() else { return false }
+            guard let change = readTimeDelta() else { return false }
             ttl = UInt32(truncatingIfNeeded: Int64(ttl) &+ change)
             life = ttl
             target.storeBytes(of: life.bigEndian, as: UInt32.self)
             target += 4
         }
         if cell & RowShape.mortal != 0 {
-            guard let change = takeTime() else { return false }
+            guard let change = readTimeDelta() else { return false }
             let seconds: Int64 = PackedBlock.expectedSeconds(timestamp: own, ttl: life) &+ change
             target.storeBytes(of: seconds.bigEndian, as: Int64.self)
             target += 8
@@ -161,7 +161,7 @@ extension BlockUnpacker {
 
     /// Reads the next time delta. Returns nil if the stream is exhausted or truncated.
     @inline(__always)
-    private mutating func takeTime() -> Int64? {
+    private mutating func readTimeDelta() -> Int64? {
         guard times < timesEnd else { return nil }
         let extra: Int = (~times.load(as: UInt8.self)).leadingZeroBitCount
         guard timesEnd - times > extra else { return nil }

@@ -39,7 +39,7 @@ struct BlockUnpacker {
         guard let start = packed.baseAddress else { return nil }
         let end: UnsafeRawPointer = start + packed.count
         var place: UnsafeRawPointer = start + 1
-        guard packed.count > 1, let byteCount = takeLength(&place, end), let segmentCount = takeLength(&place, end),
+        guard packed.count > 1, let byteCount = readCheckedLength(&place, end), let segmentCount = readCheckedLength(&place, end),
             // No stored item expands more than 16 times, and each segment takes at least one byte.
             segmentCount > 0, segmentCount < packed.count, byteCount <= packed.count &* 17,
             byteCount <= BlockEnvelope.rawByteCountLimit,
@@ -63,11 +63,11 @@ struct BlockUnpacker {
         _ shapes: UnsafeMutableBufferPointer<RowShape>, to memory: UnsafeMutableRawBufferPointer
     ) {
         var place: UnsafeRawPointer = start
-        guard traits.isSubset(of: .all), let target = memory.baseAddress, let segments = takeLength(&place, end),
-            let shapesByteCount = takeLength(&place, end), let lengths = takeLength(&place, end),
-            let times = takeLength(&place, end), let keys = takeLength(&place, end)
+        guard traits.isSubset(of: .all), let target = memory.baseAddress, let segments = readCheckedLength(&place, end),
+            let shapesByteCount = readCheckedLength(&place, end), let lengths = readCheckedLength(&place, end),
+            let times = readCheckedLength(&place, end), let keys = readCheckedLength(&place, end)
         else { return nil }
-        let ordinals: Int = traits.contains(.ownTokens) ? segmentCount &* 8 : 0
+        let ordinals: Int = traits.contains(.explicitTokens) ? segmentCount &* 8 : 0
         var left: Int = end - place
         for count in [ordinals, segments, shapesByteCount, lengths, times, keys] {
             guard count <= left else { return nil }
@@ -125,13 +125,13 @@ struct BlockUnpacker {
         let head: UInt8 = segments.load(as: UInt8.self)
         segments += 1
         if head & PackedBlock.hasSameKeyCount == 0 {
-            guard let count = takeLength(&segments, segmentsEnd), count <= UInt16.max else { return nil }
+            guard let count = readCheckedLength(&segments, segmentsEnd), count <= UInt16.max else { return nil }
             keyCount = count
         }
         var rowCount = 1
         if head & PackedBlock.hasOneRow == 0 {
             // Each row has at least two lengths.
-            guard let count = takeLength(&segments, segmentsEnd), count <= (lengthsEnd - lengths) / 2 else {
+            guard let count = readCheckedLength(&segments, segmentsEnd), count <= (lengthsEnd - lengths) / 2 else {
                 return nil
             }
             rowCount = count
@@ -139,14 +139,14 @@ struct BlockUnpacker {
         let flags = SegmentFlags(rawValue: head & 0x3F)
         var staticCount = 0
         if flags.contains(.staticRow) {
-            guard let count = takeLength(&segments, segmentsEnd), count <= end - bodies else { return nil }
+            guard let count = readCheckedLength(&segments, segmentsEnd), count <= end - bodies else { return nil }
             staticCount = count
         }
         guard keyCount >= 0, keyCount <= keysEnd - keys else { return nil }
         let headByteCount: Int = PackedBlock.expandedHeadByteCount(
             flags, keyCount: keyCount, staticCount: staticCount, rowCount: rowCount)
         guard headByteCount <= limit - target else { return nil }
-        let ordinal: UInt64 = takeOrdinal(UnsafeRawBufferPointer(start: keys, count: keyCount))
+        let ordinal: UInt64 = readOrdinal(UnsafeRawBufferPointer(start: keys, count: keyCount))
         target.storeBytes(of: flags.rawValue, as: UInt8.self)
         (target + 1).storeBytes(of: UInt16(truncatingIfNeeded: keyCount).bigEndian, as: UInt16.self)
         target += 3
@@ -160,8 +160,8 @@ struct BlockUnpacker {
     }
 
     @inline(__always)
-    private mutating func takeOrdinal(_ key: UnsafeRawBufferPointer) -> UInt64 {
-        if traits.contains(.ownTokens) {
+    private mutating func readOrdinal(_ key: UnsafeRawBufferPointer) -> UInt64 {
+        if traits.contains(.explicitTokens) {
             defer { ordinals += 8 }
             return UInt64(bigEndian: ordinals.loadUnaligned(as: UInt64.self))
         }

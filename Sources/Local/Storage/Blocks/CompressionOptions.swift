@@ -20,7 +20,7 @@ package struct CompressionOptions {
     /// The options as stored in the schema, with the full class name and the defaults.
     package private(set) var map: [String: String] = [:]
     /// The values that are not applied as written, keyed by their description in a warning.
-    package private(set) var withoutEffect: [String: String] = [:]
+    package private(set) var ignoredOptions: [String: String] = [:]
     /// The reason to reject a statement with these options. The other properties are usable regardless.
     package private(set) var problem: String?
 
@@ -28,9 +28,9 @@ package struct CompressionOptions {
         var reader: OptionReader = OptionReader(options)
         let isEnabled: Bool = reader.text("enabled").map { $0.lowercased() == "true" } ?? true
         if !isEnabled, !reader.unread.isEmpty {
-            reader.refuse("If the 'enabled' option is set to false no other options must be specified")
+            reader.reject("If the 'enabled' option is set to false no other options must be specified")
         } else if isEnabled, !options.isEmpty, options["class"] == nil {
-            reader.refuse("Missing sub-option 'class' for the 'compression' option.")
+            reader.reject("Missing sub-option 'class' for the 'compression' option.")
         }
         let name: String? = reader.text("class") ?? options["sstable_compression"]
         reader.require(name != "", "The 'class' option must not be empty. To disable compression use 'enabled' : false")
@@ -59,7 +59,7 @@ package struct CompressionOptions {
     private mutating func readRatio(_ reader: inout OptionReader) {
         let name: String = "min_compress_ratio"
         guard let text = reader.text(name) else { return }
-        guard let ratio = Double(text), !ratio.isNaN else { return reader.refuse("Invalid value for \(name)") }
+        guard let ratio = Double(text), !ratio.isNaN else { return reader.reject("Invalid value for \(name)") }
         reader.require(ratio >= 0, "Invalid negative \(name)")
         reader.require(ratio == 0 || ratio >= 1, "\(name) can either be 0 or greater than or equal to 1")
         if ratio != 0 { map[name] = JavaText.double(ratio) }
@@ -89,7 +89,7 @@ package struct CompressionOptions {
             "ZstdCompressor.create() threw an error: java.lang.IllegalArgumentException "
                 + "compression_level=\($0) is invalid"
         }
-        if let unknown { reader.refuse("Unknown compression options \(unknown)") }
+        if let unknown { reader.reject("Unknown compression options \(unknown)") }
         switch name {
         case "NoopCompressor": compression = .none
         case "ZstdCompressor", "ZstdDictionaryCompressor": compression = .zstd(level: zstdLevel ?? 3)
@@ -97,16 +97,16 @@ package struct CompressionOptions {
             compression = .lz4High(level: limit(lz4Option, lz4Level ?? 9, to: 1...12))  // LZ4HC_CLEVEL_MAX
         case "LZ4Compressor":
             compression = .lz4
-            withoutEffect[lz4Option] = lz4Level.map { String($0) }
+            ignoredOptions[lz4Option] = lz4Level.map { String($0) }
         default:
             compression = .lz4
-            withoutEffect["\(name) (LZ4 is used)"] = name
+            ignoredOptions["\(name) (LZ4 is used)"] = name
         }
     }
 
     private mutating func limit(_ name: String, _ value: Int32, to range: ClosedRange<Int32>) -> Int32 {
         let used: Int32 = min(range.upperBound, max(range.lowerBound, value))
-        if used != value { withoutEffect["\(name) \(value) (\(used) is used)"] = String(value) }
+        if used != value { ignoredOptions["\(name) \(value) (\(used) is used)"] = String(value) }
         return used
     }
 }

@@ -20,14 +20,14 @@ struct DictionaryTraining {
     private let level: Int32
     private var samples: [[UInt8]] = []
     private var seenByteCount = 0
-    private(set) var isOver = false
+    private(set) var isFinished = false
 
     init(level: Int32, startingAt startByteCount: Int = DictionaryTraining.startByteCount) {
         self.level = level
         self.startByteCount = startByteCount
     }
 
-    /// Records a block. Returns the dictionary once sampling is done, if it is worthwhile. Do not call after `isOver`.
+    /// Records a block. Returns the dictionary once sampling is done, if it is worthwhile. Do not call after `isFinished`.
     mutating func add(_ block: UnsafeRawBufferPointer) -> [UInt8]? {
         // Spread the samples evenly over the input.
         let due: Int = startByteCount / DictionaryTraining.sampleCount * samples.count
@@ -36,7 +36,7 @@ struct DictionaryTraining {
         }
         seenByteCount += block.count
         guard seenByteCount >= startByteCount else { return nil }
-        isOver = true
+        isFinished = true
         defer { samples = [] }
         return makeDictionary()
     }

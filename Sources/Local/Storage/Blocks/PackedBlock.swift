@@ -16,14 +16,14 @@ enum PackedBlock {
         /// The bodies are rows, which are split into streams.
         static let rows = Traits(rawValue: 0x01)
         /// Tokens are stored explicitly, because some are not the hash of their key.
-        static let ownTokens = Traits(rawValue: 0x02)
-        static let all: Traits = [.rows, .ownTokens]
+        static let explicitTokens = Traits(rawValue: 0x02)
+        static let all: Traits = [.rows, .explicitTokens]
 
         init(rawValue: UInt8) { self.rawValue = rawValue }
 
         init(hasRows: Bool, hasOwnTokens: Bool) {
             self = hasRows ? .rows : []
-            if hasOwnTokens { formUnion(.ownTokens) }
+            if hasOwnTokens { formUnion(.explicitTokens) }
         }
     }
 
@@ -87,7 +87,7 @@ struct RowShape {
 
     /// Reads a shape and advances past it. Returns nil if it is malformed.
     init?(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) {
-        guard let count = takeLength(&place, end), count > 0, count <= end - place,
+        guard let count = readCheckedLength(&place, end), count > 0, count <= end - place,
             (count - 1) % RowShape.cellByteCount == 0
         else { return nil }
         flags = place.load(as: UInt8.self)
@@ -120,7 +120,7 @@ func vintByteCount(_ value: Int) -> Int {
 
 /// Reads a length and advances past it. Returns nil if it extends past `end` or is negative.
 @inline(__always)
-func takeLength(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) -> Int? {
+func readCheckedLength(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) -> Int? {
     guard place < end else { return nil }
     let first: UInt8 = place.load(as: UInt8.self)
     if first < 0x80 {

@@ -32,7 +32,7 @@ final class PackedBlockBuilder: SegmentBuilder {
     private var whole = ByteWriter(capacity: 16_384)
     private var ordinals: [UInt64] = []
     /// Whether some token is not the hash of its key, in which case all tokens must be stored.
-    private var hasOwnTokens = false
+    private var hasExplicitTokens = false
     private var lastClustering = ByteWriter(capacity: 64)
     private var lastKeyCount = -1
     /// The in-memory size of the finished segments, including their entries in the block trailer.
@@ -66,7 +66,7 @@ final class PackedBlockBuilder: SegmentBuilder {
         openRowsByteCount = 0
         isOpen = true
         ordinals.append(ordinal)
-        if !hasOwnTokens { hasOwnTokens = Token(ofKey: unsafe RawSpan(_unsafeBytes: key)).ordinal != ordinal }
+        if !hasExplicitTokens { hasExplicitTokens = Token(ofKey: unsafe RawSpan(_unsafeBytes: key)).ordinal != ordinal }
         keys.write(key)
         if !deletion.isNone {
             openFlags.formUnion(.deletion)
@@ -126,13 +126,13 @@ final class PackedBlockBuilder: SegmentBuilder {
 
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         endSegment(continuesAfter: false)
-        whole.write(PackedBlock.Traits(hasRows: hasRows, hasOwnTokens: hasOwnTokens).rawValue)
+        whole.write(PackedBlock.Traits(hasRows: hasRows, hasOwnTokens: hasExplicitTokens).rawValue)
         whole.writeLength(expandedByteCount)
         whole.writeLength(ordinals.count)
         for count in [segments.count, rows.shapes.count, rows.lengths.count, rows.times.count, keys.count] {
             whole.writeLength(count)
         }
-        if hasOwnTokens {
+        if hasExplicitTokens {
             for ordinal in ordinals { whole.write(ordinal) }
         }
         segments.withUnsafeBytes { whole.write($0) }
@@ -153,7 +153,7 @@ final class PackedBlockBuilder: SegmentBuilder {
         segments.removeAll()
         rows.removeAll()
         ordinals.removeAll(keepingCapacity: true)
-        hasOwnTokens = false
+        hasExplicitTokens = false
         lastKeyCount = -1
         expandedByteCount = PackedBlock.countByteCount
     }

@@ -45,11 +45,11 @@ struct RowSplitter: ~Copyable {
         times.truncate(to: timeCount)
         bodies.truncate(to: bodyCount)
         (lastTime, lastTTL) = (time, ttl)
-        addWhole(row)
+        addUnsplitRow(row)
     }
 
     /// Adds a row without a shape. Only its timestamp is stored separately.
-    private mutating func addWhole(_ row: UnsafeRawBufferPointer) {
+    private mutating func addUnsplitRow(_ row: UnsafeRawBufferPointer) {
         guard let start = row.baseAddress, row.count >= PackedBlock.rowHeadByteCount else {
             require(false, "a row has its head")
             return
@@ -93,7 +93,7 @@ struct RowSplitter: ~Copyable {
             if cell & RowShape.tombstone == 0 {
                 // A length that is not minimally encoded would not round-trip.
                 let before: UnsafeRawPointer = place
-                guard let count = takeLength(&place, end), place - before == vintByteCount(count), count <= end - place
+                guard let count = readCheckedLength(&place, end), place - before == vintByteCount(count), count <= end - place
                 else { return false }
                 lengths.writeLength(count)
                 bodies.write(UnsafeRawBufferPointer(start: place, count: count))

@@ -3,23 +3,23 @@ import Synchronization
 /// An auto-reset event: `wait` returns once it has been signaled since the previous wait. One waiter at a time.
 package final class AsyncSignal: Sendable {
     private enum State {
-        case quiet
-        case rung
+        case idle
+        case signaled
         case waiting(UnsafeContinuation<Void, Never>)
     }
 
-    private let state = Mutex<State>(.quiet)
+    private let state = Mutex<State>(.idle)
 
     package init() {}
 
     /// Signals the event. Multiple signals before a wait are coalesced.
-    package func ring() {
+    package func signal() {
         let waiter: UnsafeContinuation<Void, Never>? = state.withLock { state in
             if case .waiting(let continuation) = state {
-                state = .quiet
+                state = .idle
                 return continuation
             }
-            state = .rung
+            state = .signaled
             return nil
         }
         waiter?.resume()
@@ -29,8 +29,8 @@ package final class AsyncSignal: Sendable {
     package func wait() async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let isRung: Bool = state.withLock { state in
-                if case .rung = state {
-                    state = .quiet
+                if case .signaled = state {
+                    state = .idle
                     return true
                 }
                 state = .waiting(continuation)

@@ -77,7 +77,7 @@ public final class CommitLog: Sendable {
     public var mutationLimit: Int { segments.options.mutationLimit }
 
     /// Whether all mutations are flushed, so that the next start needs no replay.
-    var isAllInFiles: Bool { segments.readState { !$0.ledger.isDirty } }
+    var isFullyFlushed: Bool { segments.readState { !$0.ledger.isDirty } }
 
     /// The total size of the segments in use.
     public var byteCount: Int {
@@ -91,7 +91,7 @@ public final class CommitLog: Sendable {
 
     /// Removes the segments of earlier processes. Call it after their mutations are flushed.
     package func discardReplayed() async throws(StorageError) {
-        if segments.readState({ $0.listed == nil }) { try await segments.list() }
+        if segments.readState({ $0.listed == nil }) { try await segments.updateLocationFile() }
         let paths: [String] = replayedPaths.withLock { paths in
             defer { paths = [] }
             return paths
@@ -132,8 +132,8 @@ public final class CommitLog: Sendable {
             return works
         }
         segments.readState { $0.isClosed = true }
-        segments.work.ring()
-        segments.readiness.ring()
+        segments.work.signal()
+        segments.readiness.signal()
         for work in works {
             work.cancel()
             await work.wait()

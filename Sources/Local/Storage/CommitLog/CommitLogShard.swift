@@ -33,10 +33,10 @@ public final class CommitLogShard: @unchecked Sendable {
     /// The permanent failure, if any. Records that were not acknowledgeable when it occurred never will be.
     public private(set) var failure: StorageError?
     /// The error with which appends are temporarily rejected until the failed writes have been retried.
-    private var obstacle: StorageError?
+    private var transientFailure: StorageError?
     /// The buffered records: one at a time in periodic mode, otherwise those of this event loop iteration.
-    private var gathered = ByteWriter(capacity: 4_096)
-    private var gatheredCount: Int = 0
+    private var buffered = ByteWriter(capacity: 4_096)
+    private var bufferedCount: Int = 0
     private var isPublishing = false
     /// The tables written since the last report to `segments`. `lastTable` indexes the table of the latest record.
     private var tables: [(table: UUID, last: LogPosition)] = []
@@ -48,7 +48,7 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Cached fields of the segment, which is shared with other shards. Valid while there is a chunk.
     private var chunkSegment: (id: UInt64, memory: UnsafeMutableRawPointer?) = (0, nil)
     /// Where the last record ends.
-    private var lastEnd: LogPlace
+    private var lastEnd: SegmentOffset
 
     init(
         index: Int, loop: any Loop, segments: LogSegments, start: LogPosition,
@@ -62,7 +62,7 @@ public final class CommitLogShard: @unchecked Sendable {
         self.position = start
         self.acknowledgeable = start
         self.outbox = LogOutbox(limit: segments.options.segmentByteCount / 2)
-        self.lastEnd = LogPlace(segment: firstSegment, offset: 0)
+        self.lastEnd = SegmentOffset(segment: firstSegment, offset: 0)
     }
 
     /// The position of the last mutation that was appended.
@@ -100,7 +100,7 @@ public final class CommitLogShard: @unchecked Sendable {
     @inline(__always)
     private func checkAccepts(_ byteCount: Int) throws(StorageError) {
         if let failure { throw failure }
-        if let obstacle { throw obstacle }
+        if let transientFailure { throw transientFailure }
         guard byteCount <= mutationLimit else { throw .tooLarge(byteCount: byteCount, limit: mutationLimit) }
     }
 
@@ -115,10 +115,10 @@ public final class CommitLogShard: @unchecked Sendable {
     @inline(__always)
     private func appendRecord(_ mutation: RawSpan, checksumMask: UInt32) throws(StorageError) -> LogPosition {
         let next = LogPosition(position.value &+ 1)
-        let recordByteCount: Int = LogFormat.recordHeadByteCount &+ mutation.byteCount
+        let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
         if isPeriodic {
             // Always leave space after a record for the end-of-chunk marker.
-            if chunkEnd &- chunkOffset < recordByteCount &+ LogFormat.recordHeadByteCount {
+            if chunkEnd &- chunkOffset < recordByteCount &+ LogFormat.recordHeaderByteCount {
                 try startChunk(recordByteCount)
             }
             store(mutation, next, checksumMask)
@@ -153,12 +153,12 @@ public final class CommitLogShard: @unchecked Sendable {
     @inline(__always)
     private func writeRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
-        var room: ReservedRoom = gathered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeadByteCount)
+        var room: ReservedBytes = buffered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeaderByteCount)
         room.put(UInt32(truncatingIfNeeded: mutation.byteCount))
         room.put(checksum ^ checksumMask)
         room.put(mutation.unsafeBytes)
         if isPeriodic { room.put(UInt64(0)) }
-        gathered.take(room)
+        buffered.take(room)
     }
 
     // MARK: Periodic
@@ -166,21 +166,21 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Stores a record in the chunk, followed by zeros that terminate the chunk until the next record overwrites them.
     @inline(__always)
     private func store(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
-        gathered.removeAll(keepingAtMost: 256 << 10)
+        buffered.removeAll(keepingAtMost: 256 << 10)
         writeRecord(mutation, position, checksumMask)
-        if let memory = chunkSegment.memory, let start = gathered.unsafeBytes.baseAddress {
-            unsafe (memory + chunkOffset).copyMemory(from: start, byteCount: gathered.count)
+        if let memory = chunkSegment.memory, let start = buffered.unsafeBytes.baseAddress {
+            unsafe (memory + chunkOffset).copyMemory(from: start, byteCount: buffered.count)
         } else {
-            segment?.file.store(gathered.unsafeBytes, at: chunkOffset)
+            segment?.file.store(buffered.unsafeBytes, at: chunkOffset)
         }
-        chunkOffset &+= gathered.count &- LogFormat.recordHeadByteCount
-        lastEnd = LogPlace(segment: chunkSegment.id, offset: chunkOffset)
+        chunkOffset &+= buffered.count &- LogFormat.recordHeaderByteCount
+        lastEnd = SegmentOffset(segment: chunkSegment.id, offset: chunkOffset)
     }
 
     /// Reserves a new chunk with space for a record of `recordByteCount`.
     @inline(never)
     private func startChunk(_ recordByteCount: Int) throws(StorageError) {
-        let needed: Int = ChunkHead.byteCount + recordByteCount + LogFormat.recordHeadByteCount
+        let needed: Int = ChunkHeader.byteCount + recordByteCount + LogFormat.recordHeaderByteCount
         let smallest: Int = min(LogFormat.openChunkByteCount, segments.options.segmentByteCount / 8)
         let extent: Int = LogFormat.rounded(max(smallest, needed), to: LogFormat.pageByteCount)
         while true {
@@ -204,15 +204,15 @@ public final class CommitLogShard: @unchecked Sendable {
     }
 
     private func beginChunk(in segment: LogSegment, at offset: Int, extent: Int) {
-        let head = ChunkHead(
+        let head = ChunkHeader(
             kind: .open, segment: segment.id, trustedFrom: 0, durableBefore: 0, byteCount: extent,
             firstPosition: LogPosition(position.value &+ 1), shard: index, recordCount: 0, extent: extent,
             previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
-        gathered.removeAll()
-        head.write(to: &gathered)
-        gathered.write(UInt64(0))
-        gathered.withUnsafeBytes { segment.file.store($0, at: offset) }
-        chunkOffset = offset + ChunkHead.byteCount
+        buffered.removeAll()
+        head.write(to: &buffered)
+        buffered.write(UInt64(0))
+        buffered.withUnsafeBytes { segment.file.store($0, at: offset) }
+        chunkOffset = offset + ChunkHeader.byteCount
         chunkEnd = offset + extent
         chunkSegment = (segment.id, segment.file.storedMemory)
     }
@@ -220,10 +220,10 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Writes the end-of-chunk marker, which tells replay that the chunk is complete.
     private func endChunk() {
         guard let segment, chunkEnd > 0 else { return }
-        gathered.removeAll()
-        gathered.write(LogFormat.endOfChunk)
-        gathered.write(LogFormat.seed(LogPosition(position.value &+ 1), shard: index, length: LogFormat.endOfChunk))
-        gathered.withUnsafeBytes { segment.file.store($0, at: chunkOffset) }
+        buffered.removeAll()
+        buffered.write(LogFormat.endOfChunk)
+        buffered.write(LogFormat.seed(LogPosition(position.value &+ 1), shard: index, length: LogFormat.endOfChunk))
+        buffered.withUnsafeBytes { segment.file.store($0, at: chunkOffset) }
         chunkOffset = 0
         chunkEnd = 0
     }
@@ -237,7 +237,7 @@ public final class CommitLogShard: @unchecked Sendable {
 
     /// Prepares for a sync: reports the dirty tables and releases the segment if it is full. Returns the end of the
     /// shard's records.
-    func settle() -> LogPlace {
+    func prepareForSync() -> SegmentOffset {
         guard let current = segment else { return lastEnd }
         let isFull: Bool = segments.readState { $0.ledger.isSealed(current.id) }
         if isFull { endChunk() }
@@ -249,10 +249,10 @@ public final class CommitLogShard: @unchecked Sendable {
     // MARK: Batch and group
 
     private func gather(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError) {
-        let recordByteCount: Int = LogFormat.recordHeadByteCount &+ mutation.byteCount
-        guard gatheredCount == 0 || gathered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
+        let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
+        guard bufferedCount == 0 || buffered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
         writeRecord(mutation, position, checksumMask)
-        gatheredCount &+= 1
+        bufferedCount &+= 1
         guard !isPublishing else { return }
         isPublishing = true
         loop.execute { self.publish() }
@@ -261,19 +261,19 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Passes this iteration's buffered records to the writer. If the writer is behind, `advance` retries later.
     private func publish() {
         isPublishing = false
-        guard gatheredCount > 0 else { return }
-        let first = LogPosition(position.value &- UInt64(gatheredCount) &+ 1)
-        guard outbox.add(&gathered, count: gatheredCount, first: first, tables: tables) else { return }
-        gatheredCount = 0
+        guard bufferedCount > 0 else { return }
+        let first = LogPosition(position.value &- UInt64(bufferedCount) &+ 1)
+        guard outbox.add(&buffered, count: bufferedCount, first: first, tables: tables) else { return }
+        bufferedCount = 0
         tables.removeAll(keepingCapacity: true)
         lastTable = 0
-        writer?.ring()
+        writer?.wake()
     }
 
     /// Called when the writer has made more of the outbox durable.
     func advance() {
         let position: LogPosition = outbox.durable
-        obstacle = nil
+        transientFailure = nil
         if position > acknowledgeable {
             acknowledgeable = position
             onAdvance?(position)
@@ -284,7 +284,7 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Passes the buffered records to the writer. Returns whether the buffer is now empty.
     func handOver() -> Bool {
         publish()
-        return gatheredCount == 0
+        return bufferedCount == 0
     }
 
     /// Fails the pending records. If the failure is final, they are dropped and further mutations are rejected.
@@ -293,12 +293,12 @@ public final class CommitLogShard: @unchecked Sendable {
         if isFinal {
             failure = error
             outbox.drop()
-            gathered.removeAll(keepingAtMost: 64 << 10)
-            gatheredCount = 0
+            buffered.removeAll(keepingAtMost: 64 << 10)
+            bufferedCount = 0
             tables.removeAll()
             lastTable = 0
-        } else if !isPeriodic, gatheredCount > 0 || outbox.isBusy {
-            obstacle = error
+        } else if !isPeriodic, bufferedCount > 0 || outbox.isBusy {
+            transientFailure = error
         }
         onFailure?(error)
     }

@@ -17,9 +17,9 @@ import Synchronization
 final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     enum Halt {
         /// Waits for the group commit window, so that more records can accumulate.
-        case gathers(Duration)
+        case groupWindow(Duration)
         /// The next segment is not ready.
-        case lacksRoom
+        case awaitingSegment
         /// The write failed. The group is kept for a retry.
         case failed(StorageError)
         /// No records are pending, and `haltWhenDrained` was called.
@@ -30,7 +30,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private struct State {
         var isRunning = false
         /// Whether `ring` was called since the outboxes were last checked.
-        var isRung = false
+        var isSignaled = false
         var haltsWhenDrained = false
     }
 
@@ -49,7 +49,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private var bytes = ByteWriter(capacity: LogFormat.pageByteCount)
     /// The segment written last, and the `trustedFrom` value for its chunk headers.
     private var current: (segment: LogSegment, trustedFrom: UInt64)?
-    private var hasGivenUp = false
+    private var isAbandoned = false
 
     init(segments: LogSegments, shards: [CommitLogShard]) {
         self.segments = segments
@@ -64,25 +64,25 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     // MARK: Callable from any thread
 
     /// Signals that an outbox has records.
-    func ring() {
+    func wake() {
         let wasRunning: Bool = state.withLock { state in
             defer { state.isRunning = true }
-            state.isRung = state.isRunning
+            state.isSignaled = state.isRunning
             return state.isRunning
         }
         if wasRunning { return }
-        if let window { stand(.gathers(window)) } else { goOn() }
+        if let window { suspend(.groupWindow(window)) } else { resume() }
     }
 
     func haltWhenDrained() {
         state.withLock { $0.haltsWhenDrained = true }
-        ring()
+        wake()
     }
 
     /// Halts the writer permanently, once no write is in flight.
     func stop() {
         isStopped.store(true, ordering: .releasing)
-        ring()
+        wake()
     }
 
     /// Waits until the writer halts. The caller is then responsible for running it.
@@ -94,57 +94,57 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     // MARK: Only for the current runner
 
     /// Drops the group and stops all further writes.
-    func giveUp() {
-        hasGivenUp = true
+    func abandon() {
+        isAbandoned = true
         group.removeAll()
     }
 
     /// Starts the next write, halts, or goes idle.
-    func goOn() {
+    func resume() {
         while !isStopped.load(ordering: .acquiring) {
             if !group.isEmpty { return write() }
-            if !hasGivenUp, takeGroup() {
+            if !isAbandoned, takeGroup() {
                 #if PLANTS
-                if Plant.isOn(.skipLogSync) {
-                    tellShards()
-                    return stand(.gathers(.seconds(2)))
+                if InjectedBug.isEnabled(.skipLogSync) {
+                    notifyShards()
+                    return suspend(.groupWindow(.seconds(2)))
                 }
                 #endif
                 return write()
             }
             let found: State = state.withLock { state in
                 let found: State = state
-                state = found.isRung ? found : State(isRunning: found.haltsWhenDrained)
-                state.isRung = false
+                state = found.isSignaled ? found : State(isRunning: found.haltsWhenDrained)
+                state.isSignaled = false
                 return found
             }
-            if found.isRung { continue }
-            if found.haltsWhenDrained { stand(.drained) }
+            if found.isSignaled { continue }
+            if found.haltsWhenDrained { suspend(.drained) }
             return
         }
         current = nil
-        stand(.stopped)
+        suspend(.stopped)
     }
 
     func durableWriteEnded(_ failure: DiskError?) {
         bytes.removeAll(keepingAtMost: 1 << 20)
         if let failure {
             segments.abandonActive()
-            if !LogWriter.isBelieved { return stand(.failed(LogWriter.logError(failure))) }
+            if !LogWriter.ignoresFailedSync { return suspend(.failed(LogWriter.logError(failure))) }
         }
-        tellShards()
+        notifyShards()
         group.removeAll(keepingCapacity: true)
-        goOn()
+        resume()
     }
 
-    private func stand(_ reason: Halt) {
+    private func suspend(_ reason: Halt) {
         halt = reason
-        halted.ring()
+        halted.signal()
     }
 
-    private func tellShards() {
+    private func notifyShards() {
         for shard in group {
-            shard.outbox.settle()
+            shard.outbox.markDurable()
             shard.loop.execute { shard.advance() }
         }
     }
@@ -175,9 +175,9 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
                 let next: LogSegment = try segments.segment(after: current?.segment.id, holds: false)
                 current = (next, segments.readState { $0.trustedFrom })
             } catch .overloaded {
-                return stand(.lacksRoom)
+                return suspend(.awaitingSegment)
             } catch {
-                return stand(.failed(error))
+                return suspend(.failed(error))
             }
         }
     }
@@ -186,9 +186,9 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private func encode(_ byteCount: Int, _ segment: LogSegment, _ offset: Int, _ trustedFrom: UInt64) {
         for shard in group {
             let outbox: LogOutbox = shard.outbox
-            let used: Int = ChunkHead.byteCount &+ outbox.taken.bytes.count
+            let used: Int = ChunkHeader.byteCount &+ outbox.taken.bytes.count
             let extent: Int = shard === group.last ? byteCount &- bytes.count : outbox.taken.extent
-            let head = ChunkHead(
+            let head = ChunkHeader(
                 kind: .exact, segment: segment.id, trustedFrom: trustedFrom, durableBefore: offset, byteCount: used,
                 firstPosition: outbox.taken.first, shard: shard.index, recordCount: outbox.taken.count,
                 extent: extent, previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)

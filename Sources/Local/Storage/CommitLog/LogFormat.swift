@@ -7,7 +7,7 @@ enum LogFormat {
     static let chunkAlignment: Int = 512
     /// The first chunk follows the page of sync marks.
     static let firstChunkOffset: Int = pageByteCount
-    static let recordHeadByteCount: Int = 8
+    static let recordHeaderByteCount: Int = 8
     /// The length field value that terminates an open chunk when its shard moves on to another.
     static let endOfChunk: UInt32 = .max
     /// The chunk size that a shard reserves in periodic mode.
@@ -51,7 +51,7 @@ enum LogFormat {
 ///     head := magic u32 · version u16 · kind u8 · 0 u8 · segment u64 · trusted from u64 · durable before u32
 ///             · byte count u32 · first position u64 · shard u16 · 0 u16 · record count u32 · extent u32
 ///             · end of the previous segment u32 · segment byte count u32 · CRC-32C u32
-struct ChunkHead: Equatable {
+struct ChunkHeader: Equatable {
     enum Kind: UInt8 {
         /// Written in one piece, with all its records.
         case exact = 0
@@ -84,8 +84,8 @@ struct ChunkHead: Equatable {
 
     func write(to writer: inout ByteWriter) {
         let start: Int = writer.count
-        writer.write(ChunkHead.magic)
-        writer.write(ChunkHead.version)
+        writer.write(ChunkHeader.magic)
+        writer.write(ChunkHeader.version)
         writer.write(kind.rawValue)
         writer.write(UInt8(0))
         writer.write(segment)
@@ -105,19 +105,19 @@ struct ChunkHead: Equatable {
 
     /// Reads a header, or returns nil if it is invalid or from another segment. The file may end before the chunk.
     init?(_ bytes: RawSpan, segment wanted: UInt64) {
-        guard bytes.byteCount >= ChunkHead.byteCount else { return nil }
-        let head: RawSpan = bytes.extracting(0..<ChunkHead.byteCount)
+        guard bytes.byteCount >= ChunkHeader.byteCount else { return nil }
+        let head: RawSpan = bytes.extracting(0..<ChunkHeader.byteCount)
         // Check the magic first, because this runs for every sector past the end of the log.
-        guard UInt32(bigEndian: unsafe head.unsafeLoadUnaligned(as: UInt32.self)) == ChunkHead.magic else { return nil }
-        guard let read = try? ChunkHead(checking: head), read.segment == wanted else { return nil }
-        guard read.extent >= ChunkHead.byteCount, read.extent % LogFormat.chunkAlignment == 0 else { return nil }
-        guard read.byteCount >= ChunkHead.byteCount, read.byteCount <= read.extent else { return nil }
+        guard UInt32(bigEndian: unsafe head.unsafeLoadUnaligned(as: UInt32.self)) == ChunkHeader.magic else { return nil }
+        guard let read = try? ChunkHeader(checking: head), read.segment == wanted else { return nil }
+        guard read.extent >= ChunkHeader.byteCount, read.extent % LogFormat.chunkAlignment == 0 else { return nil }
+        guard read.byteCount >= ChunkHeader.byteCount, read.byteCount <= read.extent else { return nil }
         self = read
     }
 
     private init(checking bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        guard try reader.readUInt32() == ChunkHead.magic, try reader.readUInt16() == ChunkHead.version,
+        guard try reader.readUInt32() == ChunkHeader.magic, try reader.readUInt16() == ChunkHeader.version,
             let kind = Kind(rawValue: try reader.readUInt8())
         else { throw .invalid(offset: 0, what: "not the head of a chunk") }
         try reader.skip(1)

@@ -48,7 +48,7 @@ struct LogLedger: Sendable {
     }
 
     /// Whether a segment is sealed and no shard is still writing to it.
-    func isLeft(_ segment: UInt64) -> Bool {
+    func isSealedAndReleased(_ segment: UInt64) -> Bool {
         entries.first { $0.segment == segment }.map { $0.isSealed && $0.holderCount == 0 } ?? true
     }
 
@@ -73,7 +73,7 @@ struct LogLedger: Sendable {
     }
 
     /// The number of clean segments that cannot be reused yet because of older ones.
-    var heldUpCount: Int { entries.count(where: \.isClean) }
+    var blockedCleanCount: Int { entries.count(where: \.isClean) }
 
     /// Returns the tables to flush to make the oldest dirty segment reusable, in ascending order.
     func oldestDirtyTables() -> [DirtyTable] {

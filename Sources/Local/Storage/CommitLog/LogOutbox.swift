@@ -6,14 +6,14 @@ import Synchronization
 /// `Sendable` is unchecked because only the writer uses `taken`, and the lock protects everything else.
 final class LogOutbox: @unchecked Sendable {
     /// Consecutive records of one shard, encoded as in a chunk.
-    struct Parcel: ~Copyable {
+    struct RecordBatch: ~Copyable {
         var bytes = ByteWriter(capacity: 4_096)
         var count = 0
         var first: LogPosition = .start
         var tables: [(table: UUID, last: LogPosition)] = []
 
         /// The space that the chunk occupies in a segment.
-        var extent: Int { LogFormat.rounded(ChunkHead.byteCount &+ bytes.count, to: LogFormat.chunkAlignment) }
+        var extent: Int { LogFormat.rounded(ChunkHeader.byteCount &+ bytes.count, to: LogFormat.chunkAlignment) }
 
         fileprivate mutating func removeAll() {
             bytes.removeAll(keepingAtMost: 256 << 10)
@@ -24,9 +24,9 @@ final class LogOutbox: @unchecked Sendable {
 
     let limit: Int
     /// The records that the writer dequeued last.
-    private(set) var taken = Parcel()
+    private(set) var taken = RecordBatch()
     private let lock = Mutex<Void>(())
-    private var waiting = Parcel()
+    private var waiting = RecordBatch()
     private var isInFlight = false
     private let durableValue = Atomic<UInt64>(0)
 
@@ -74,7 +74,7 @@ final class LogOutbox: @unchecked Sendable {
     }
 
     /// Marks the `taken` records as durable.
-    func settle() {
+    func markDurable() {
         durableValue.store(taken.first.value &+ UInt64(taken.count) &- 1, ordering: .releasing)
         lock.withLock { _ in isInFlight = false }
     }

@@ -41,14 +41,14 @@ package struct LogReplay: ~Copyable {
         /// The files read, to be removed once their mutations are in SSTables.
         package internal(set) var paths: [String] = []
         /// Corruption that was skipped because of the failure policy.
-        package internal(set) var damages: [StorageError] = []
-        /// The entry of `damages` that reports a missing or incomplete commit log, as opposed to corrupt bytes.
+        package internal(set) var corruptions: [StorageError] = []
+        /// The entry of `corruptions` that reports a missing or incomplete commit log, as opposed to corrupt bytes.
         package internal(set) var absence: StorageError?
         /// Anomalies that caused no data loss.
         package internal(set) var remarks: [String] = []
         /// A message for each corruption.
         package var warnings: [String] {
-            damages.map { damage in
+            corruptions.map { damage in
                 guard case .damaged(let file, let offset, let reason) = damage else { return "\(damage)" }
                 return "\(file) is corrupt at offset \(offset): \(reason)"
             }
@@ -63,7 +63,7 @@ package struct LogReplay: ~Copyable {
     private let directory: String
     private var outcome = Outcome()
     private var evidence = DurabilityEvidence()
-    private var suspicions: [Suspicion] = []
+    private var unreadableRegions: [UnreadableRegion] = []
     /// The segment files found, in order.
     private var lengths = SegmentLengths()
     /// Data that once existed and is now missing.
@@ -72,8 +72,8 @@ package struct LogReplay: ~Copyable {
     private var delivered: [Int: LogPosition] = [:]
 
     /// An unreadable region.
-    struct Suspicion {
-        var place: LogPlace
+    struct UnreadableRegion {
+        var place: SegmentOffset
         /// Nil if even the chunk header was unreadable.
         var openChunkShard: Int?
         var reason: String
@@ -102,8 +102,8 @@ package struct LogReplay: ~Copyable {
             replay.outcome.absence = loss
         }
         for id in segments { try await replay.read(id, deliver) }
-        replay.measure(known)
-        try replay.judge(options.failurePolicy)
+        replay.checkSegmentLengths(known)
+        try replay.classifyUnreadableRegions(options.failurePolicy)
         return replay.outcome
     }
 
@@ -165,17 +165,17 @@ package struct LogReplay: ~Copyable {
         var offset: Int = LogFormat.firstChunkOffset
         var isLost = false
         lengths.begin(id, byteCount: window.byteCount)
-        while offset + ChunkHead.byteCount <= window.byteCount {
-            try await window.show(ChunkHead.byteCount, at: offset)
+        while offset + ChunkHeader.byteCount <= window.byteCount {
+            try await window.load(ChunkHeader.byteCount, at: offset)
             guard let head = window.head(at: offset, segment: id) else {
-                if !isLost { suspect(LogPlace(segment: id, offset: offset), "a chunk is missing") }
+                if !isLost { recordUnreadable(SegmentOffset(segment: id, offset: offset), "a chunk is missing") }
                 isLost = true
                 offset += LogFormat.chunkAlignment
                 continue
             }
             isLost = false
             evidence.add(head)
-            try await window.show(head.byteCount, at: offset)
+            try await window.load(head.byteCount, at: offset)
             var (batch, isWhole): (Batch, Bool) = readRecords(head, at: offset, window)
             lengths.add(head, at: offset, isWhole: isWhole)
             // Failed writes are retried, so a record may appear twice.
@@ -195,24 +195,24 @@ package struct LogReplay: ~Copyable {
 
     /// Reads a chunk's records from the window, up to the first incomplete one, and reports whether it was intact.
     private mutating func readRecords(
-        _ head: ChunkHead, at start: Int, _ window: borrowing SegmentWindow
+        _ head: ChunkHeader, at start: Int, _ window: borrowing SegmentWindow
     ) -> (Batch, isWhole: Bool) {
         var batch = Batch(shard: head.shard, bytes: window.bytes, records: [])
         let bytes: RawSpan = window.bytes.span.bytes
         let base: Int = start - window.offset
         let end: Int = min(base + head.byteCount, bytes.byteCount)
-        var offset: Int = base + ChunkHead.byteCount
+        var offset: Int = base + ChunkHeader.byteCount
         var position: LogPosition = head.firstPosition
         var ending: RecordEnding = .missing
-        reading: while offset + LogFormat.recordHeadByteCount <= end {
+        reading: while offset + LogFormat.recordHeaderByteCount <= end {
             switch LogReplay.record(bytes, at: offset, end: end, position, shard: head.shard) {
             case .record(let byteCount):
-                let place: Int = offset + LogFormat.recordHeadByteCount
+                let place: Int = offset + LogFormat.recordHeaderByteCount
                 batch.records.append(Batch.Record(position: position, offset: place, byteCount: byteCount))
                 offset = place + byteCount
                 position = LogPosition(position.value &+ 1)
             case .group(let byteCount, let members):
-                let place: Int = offset + LogFormat.recordHeadByteCount
+                let place: Int = offset + LogFormat.recordHeaderByteCount
                 batch.records += members.map {
                     Batch.Record(position: position, offset: place + $0.lowerBound, byteCount: $0.count)
                 }
@@ -223,17 +223,17 @@ package struct LogReplay: ~Copyable {
                 break reading
             }
         }
-        let place = LogPlace(segment: head.segment, offset: start + offset - base)
+        let place = SegmentOffset(segment: head.segment, offset: start + offset - base)
         switch head.kind {
         case .exact:
             if position.value &- head.firstPosition.value == UInt64(head.recordCount) { return (batch, true) }
-            suspect(place, "a record does not match its checksum")
+            recordUnreadable(place, "a record does not match its checksum")
             return (batch, false)
         case .open:
             if case .endOfChunk = ending { return (batch, true) }
             let isEmpty: Bool = if case .empty = ending { true } else { false }
             let reason: String = isEmpty ? "records are missing" : "a record does not match its checksum"
-            suspicions.append(Suspicion(place: place, openChunkShard: head.shard, reason: reason))
+            unreadableRegions.append(UnreadableRegion(place: place, openChunkShard: head.shard, reason: reason))
             if !isEmpty { outcome.tornCount += 1 }
             return (batch, isEmpty)
         }
@@ -258,7 +258,7 @@ package struct LogReplay: ~Copyable {
         if length == LogFormat.endOfChunk {
             return stored == LogFormat.seed(position, shard: shard, length: length) ? .endOfChunk : .broken
         }
-        let start: Int = offset + LogFormat.recordHeadByteCount
+        let start: Int = offset + LogFormat.recordHeaderByteCount
         guard Int(length) <= end - start else { return .broken }
         let computed: UInt32 = bytes.extracting(start..<(start + Int(length))).withUnsafeBytes {
             LogFormat.checksum($0, position, shard: shard)
@@ -270,12 +270,12 @@ package struct LogReplay: ~Copyable {
         return .group(byteCount: Int(length), members: members)
     }
 
-    private mutating func suspect(_ place: LogPlace, _ reason: String) {
-        suspicions.append(Suspicion(place: place, openChunkShard: nil, reason: reason))
+    private mutating func recordUnreadable(_ place: SegmentOffset, _ reason: String) {
+        unreadableRegions.append(UnreadableRegion(place: place, openChunkShard: nil, reason: reason))
     }
 
     /// Checks for missing or truncated segments, which neither a process crash nor a power failure can cause.
-    private mutating func measure(_ known: LogLocation?) {
+    private mutating func checkSegmentLengths(_ known: LogLocation?) {
         for finding in lengths.findings(evidence, known) {
             let path: String = directory + "/" + LogFormat.segmentName(finding.segment)
             if finding.isLoss {
@@ -286,13 +286,13 @@ package struct LogReplay: ~Copyable {
         }
     }
 
-    private mutating func judge(_ policy: CommitLogOptions.FailurePolicy) throws(StorageError) {
-        for suspicion in suspicions where evidence.refutes(suspicion) {
+    private mutating func classifyUnreadableRegions(_ policy: CommitLogOptions.FailurePolicy) throws(StorageError) {
+        for suspicion in unreadableRegions where evidence.wasDurable(suspicion) {
             let path: String = directory + "/" + LogFormat.segmentName(suspicion.place.segment)
             losses.append(.damaged(file: path, offset: suspicion.place.offset, reason: suspicion.reason))
         }
         if policy != .ignore, let first = losses.first { throw first }
-        outcome.damages = losses
+        outcome.corruptions = losses
     }
 }
 
@@ -305,9 +305,9 @@ struct DurabilityEvidence {
     /// Per `trustedFrom` value: all chunks of the trusted segments before this segment were durable.
     private var wholeBefore: [UInt64: UInt64] = [:]
     /// Per `trustedFrom` value and shard: all of the shard's records before this location were durable.
-    private var recordsBefore: [[UInt64]: LogPlace] = [:]
+    private var recordsBefore: [[UInt64]: SegmentOffset] = [:]
 
-    mutating func add(_ head: ChunkHead) {
+    mutating func add(_ head: ChunkHeader) {
         addEnd(beforeSegment: head.segment, head.previousEnd)
         // An open chunk's header is written before anything is durable, so it proves nothing more.
         guard head.kind == .exact else { return }
@@ -341,8 +341,8 @@ struct DurabilityEvidence {
     func end(of segment: UInt64) -> Int { ends[segment] ?? 0 }
 
     /// Whether the unreadable region was once durable.
-    func refutes(_ suspicion: LogReplay.Suspicion) -> Bool {
-        let place: LogPlace = suspicion.place
+    func wasDurable(_ suspicion: LogReplay.UnreadableRegion) -> Bool {
+        let place: SegmentOffset = suspicion.place
         guard let shard = suspicion.openChunkShard else {
             if place.offset < chunksBefore[place.segment] ?? 0 { return true }
             let isWhole: Bool = wholeBefore.contains { $0.key <= place.segment && place.segment < $0.value }
@@ -370,28 +370,28 @@ struct SegmentWindow: ~Copyable {
     }
 
     /// Moves the window to cover `count` bytes from `start`, or up to the end of the file.
-    mutating func show(_ count: Int, at start: Int) async throws(StorageError) {
+    mutating func load(_ count: Int, at start: Int) async throws(StorageError) {
         let end: Int = min(start + count, byteCount)
         if start >= offset, end <= offset + bytes.count { return }
         do throws(DiskError) {
-            bytes = try await file.readWhatIsReadable(
+            bytes = try await file.readZeroingUnreadable(
                 min(max(count, SegmentWindow.smallestByteCount), byteCount - start), at: start)
         } catch { throw StorageError(error) }
         offset = start
     }
 
     mutating func copy(_ count: Int, at start: Int) async throws(StorageError) -> [UInt8] {
-        try await show(count, at: min(start, byteCount))
+        try await load(count, at: min(start, byteCount))
         let first: Int = min(max(0, start - offset), bytes.count)
         return Array(bytes[first..<min(first + count, bytes.count)])
     }
 
     /// Returns the chunk header at a file offset inside the window.
-    func head(at start: Int, segment: UInt64) -> ChunkHead? {
+    func head(at start: Int, segment: UInt64) -> ChunkHeader? {
         let first: Int = start - offset
-        guard first >= 0, first + ChunkHead.byteCount <= bytes.count else { return nil }
-        let span: RawSpan = bytes.span.bytes.extracting(first..<(first + ChunkHead.byteCount))
-        return ChunkHead(span, segment: segment)
+        guard first >= 0, first + ChunkHeader.byteCount <= bytes.count else { return nil }
+        let span: RawSpan = bytes.span.bytes.extracting(first..<(first + ChunkHeader.byteCount))
+        return ChunkHeader(span, segment: segment)
     }
 
     func close() async {

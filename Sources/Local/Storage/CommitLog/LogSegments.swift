@@ -24,7 +24,7 @@ final class LogSegments: Sendable {
         /// Segments with unsynced writes, ascending.
         var unsynced: [LogSegment] = []
         /// Segments whose sync failed. Their mutations are durable only once flushed.
-        var doubtful: [UInt64] = []
+        var syncFailed: [UInt64] = []
         /// The segments listed in the location file. They must not be removed or renamed.
         var listed: LogLocation?
         /// The first segment since the last failed write. Earlier segments may be incomplete.
@@ -32,7 +32,7 @@ final class LogSegments: Sendable {
         /// The segment after the last one that became clean before it was synced, and so never was.
         var syncedFrom: UInt64 = 0
         /// The segment, tables and time of the last flush request.
-        var pressed: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)
+        var lastFlushRequest: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)
         var nextID: UInt64
         /// The error from the last attempt to create a segment.
         var shortage: StorageError?
@@ -48,7 +48,7 @@ final class LogSegments: Sendable {
     let readiness = AsyncSignal()
     let health: StorageHealth
     private let state: Mutex<State>
-    private let spacePressed: @Sendable ([DirtyTable]) -> Void
+    private let onSpacePressure: @Sendable ([DirtyTable]) -> Void
     /// Records which segments exist, once the replayed segments are removed.
     let location: LogLocationFile?
 
@@ -61,7 +61,7 @@ final class LogSegments: Sendable {
         self.health = health
         self.location = location
         self.state = Mutex(State(trustedFrom: firstID, nextID: firstID))
-        self.spacePressed = spacePressed
+        self.onSpacePressure = spacePressed
     }
 
     func withState<Result: Sendable>(_ body: (inout State) throws(StorageError) -> Result) throws(StorageError)
@@ -86,7 +86,7 @@ final class LogSegments: Sendable {
         do throws(StorageError) {
             return try takeSegment(after: full, holds: holds)
         } catch {
-            if let shortage = readState({ $0.shortage }) { health.refuse(.log, shortage) }
+            if let shortage = readState({ $0.shortage }) { health.setWriteRejection(.log, shortage) }
             throw error
         }
     }
@@ -113,7 +113,7 @@ final class LogSegments: Sendable {
             if options.isPeriodic { state.unsynced.append(next) }
             if holds { state.ledger.hold(next.id) }
             LogSegments.collectClean(&state)
-            work.ring()
+            work.signal()
             return next
         }
     }
@@ -127,7 +127,7 @@ final class LogSegments: Sendable {
             if isLeaving {
                 state.ledger.release(segment)
                 LogSegments.collectClean(&state)
-                if !state.clean.isEmpty { work.ring() }
+                if !state.clean.isEmpty { work.signal() }
             }
         }
     }
@@ -136,7 +136,7 @@ final class LogSegments: Sendable {
         readState { state in
             state.ledger.markFlushed(table, upTo: position)
             LogSegments.collectClean(&state)
-            if !state.clean.isEmpty { work.ring() }
+            if !state.clean.isEmpty { work.signal() }
         }
     }
 
@@ -150,35 +150,35 @@ final class LogSegments: Sendable {
             state.active = nil
             state.trustedFrom = state.spares.first?.id ?? state.nextID
             LogSegments.collectClean(&state)
-            work.ring()
+            work.signal()
         }
     }
 
     /// Records a failed sync of a segment. The kernel marks the unwritten pages as clean, so a later sync of the file
     /// proves nothing. Its mutations must be persisted elsewhere.
-    func distrust(_ segment: UInt64) {
+    func recordFailedSync(_ segment: UInt64) {
         readState { state in
             state.unsynced.removeAll { $0.id == segment }
-            state.doubtful.append(segment)
+            state.syncFailed.append(segment)
         }
         abandonActive()
     }
 
     /// Requests a flush of the tables that are dirty in segments whose sync failed. Returns whether there are any.
-    func rescue() -> Bool {
+    func requestFlushAfterFailedSync() -> Bool {
         let tables: [DirtyTable] = readState { state in
-            let dirty: [DirtyTable] = state.doubtful.flatMap { state.ledger.dirtyTables(in: $0) }
-            state.doubtful.removeAll { state.ledger.dirtyTables(in: $0).isEmpty && state.ledger.isLeft($0) }
+            let dirty: [DirtyTable] = state.syncFailed.flatMap { state.ledger.dirtyTables(in: $0) }
+            state.syncFailed.removeAll { state.ledger.dirtyTables(in: $0).isEmpty && state.ledger.isSealedAndReleased($0) }
             return dirty
         }
-        if !tables.isEmpty { spacePressed(tables) }
+        if !tables.isEmpty { onSpacePressure(tables) }
         return !tables.isEmpty
     }
 
     func fail(_ error: StorageError) {
         readState { if $0.failure == nil { $0.failure = error } }
-        health.refuse(.log, error)
-        readiness.ring()
+        health.setWriteRejection(.log, error)
+        readiness.signal()
     }
 
     private static func collectClean(_ state: inout State) {
@@ -201,8 +201,8 @@ final class LogSegments: Sendable {
         } catch {
             guard case .outOfSpace = error else { throw error }
             readState { $0.shortage = error }
-            health.refuse(.log, error)
-            work.ring()
+            health.setWriteRejection(.log, error)
+            work.signal()
         }
     }
 
@@ -213,23 +213,23 @@ final class LogSegments: Sendable {
             if readState({ $0.isClosed }) { return }
             if readState({ $0.listed != nil }) {
                 do throws(StorageError) {
-                    try await list()
+                    try await updateLocationFile()
                 } catch {
                     // Keep running without the data disk. The listed segments stay until the file can be updated.
                 }
             }
             do throws(StorageError) {
                 // One at a time: writers may use up spares as fast as they appear, and the steps below must still run.
-                if try await prepare() { work.ring() }
+                if try await prepare() { work.signal() }
                 await removeSurplus()
-                pressSpace()
+                requestFlushes()
             } catch {
                 readState { $0.shortage = error }
-                readiness.ring()
-                if case .outOfSpace = error { pressSpace(isFull: true) }
+                readiness.signal()
+                if case .outOfSpace = error { requestFlushes(isFull: true) }
                 // Space may become available at any time, and polling once a second is cheap.
                 do { try await host.time.sleep(for: .seconds(1)) } catch { return }
-                work.ring()
+                work.signal()
             }
         }
     }
@@ -282,8 +282,8 @@ final class LogSegments: Sendable {
             state.nextID = wanted.id + 1
             state.shortage = nil
         }
-        if readState({ $0.failure == nil }) { health.refuse(.log, nil) }
-        readiness.ring()
+        if readState({ $0.failure == nil }) { health.setWriteRejection(.log, nil) }
+        readiness.signal()
         return true
     }
 
@@ -304,7 +304,7 @@ final class LogSegments: Sendable {
             }
             state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.keptNanoseconds)) { [self] in
                 readState { $0.surplusTimer = nil }
-                work.ring()
+                work.signal()
             }
         }
     }
@@ -330,7 +330,7 @@ final class LogSegments: Sendable {
     /// Records the current segments in the location file. This must precede the removal of any listed segment.
     ///
     /// - Throws: if the file could not be updated. No listed segment is removed in that case.
-    func list() async throws(StorageError) {
+    func updateLocationFile() async throws(StorageError) {
         guard let location else { return }
         let (listed, present): (LogLocation?, LogLocation) = readState { state in
             let first: UInt64 = state.sealed.first?.id ?? state.active?.id ?? state.nextID
@@ -345,30 +345,30 @@ final class LogSegments: Sendable {
     }
 
     /// The number of clean segments blocked by an older, barely dirty one that justifies a flush.
-    private static let heldUpLimit = 4
+    private static let blockedCleanLimit = 4
     /// The minimum interval between repeated flush requests. Each one would add a small SSTable to an overloaded disk.
-    private static let pressedNanoseconds: UInt64 = 5_000_000_000
+    private static let flushRequestIntervalNanoseconds: UInt64 = 5_000_000_000
 
     /// Requests flushes when the segments exceed the space limit, or too many clean ones are blocked.
     ///
     /// - Parameter isFull: whether the disk has no space for another segment.
-    private func pressSpace(isFull: Bool = false) {
+    private func requestFlushes(isFull: Bool = false) {
         let oldest: [DirtyTable] = readState { state in
             let count: Int =
                 state.sealed.count + min(1, state.clean.count) + (state.active == nil ? 0 : 1)
                 + max(0, state.spares.count - 1)
             let isTooMuch: Bool =
                 count * options.segmentByteCount > options.totalByteCount
-                || state.ledger.heldUpCount >= LogSegments.heldUpLimit
+                || state.ledger.blockedCleanCount >= LogSegments.blockedCleanLimit
             guard isTooMuch || isFull else { return [] }
             let (segment, now): (UInt64?, UInt64) = (state.sealed.first?.id, host.time.monotonicNanoseconds)
             let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
-            let isAsked: Bool = state.pressed.segment == segment && tables.allSatisfy(state.pressed.tables.contains)
-            if isAsked, !isFull, now &- state.pressed.nanoseconds < LogSegments.pressedNanoseconds { return [] }
-            state.pressed = (segment, Set(tables), now)
+            let isAsked: Bool = state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
+            if isAsked, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds { return [] }
+            state.lastFlushRequest = (segment, Set(tables), now)
             return tables
         }
-        if !oldest.isEmpty { spacePressed(oldest) }
+        if !oldest.isEmpty { onSpacePressure(oldest) }
     }
 
     func close() async {
@@ -383,8 +383,8 @@ final class LogSegments: Sendable {
             state.spares = []
             return all
         }
-        work.ring()
-        readiness.ring()
+        work.signal()
+        readiness.signal()
         for segment in open { await segment.file.close() }
     }
 }

@@ -32,10 +32,10 @@ final class LogWriter: Sendable {
     private var options: CommitLogOptions { segments.options }
 
     /// The delay between retries of a failed write.
-    private static let retryPause: Duration = .milliseconds(100)
+    private static let retryDelay: Duration = .milliseconds(100)
 
     func run() async {
-        guard case .periodic(let milliseconds) = options.sync else { return await attendGroups() }
+        guard case .periodic(let milliseconds) = options.sync else { return await superviseGroupWriter() }
         while !state.withLock({ $0.isStopped }) {
             await pause(.milliseconds(max(1, milliseconds)))
             if hasEnded { continue }
@@ -82,7 +82,7 @@ final class LogWriter: Sendable {
             failed(error)
             throw error
         }
-        if segments.rescue() {
+        if segments.requestFlushAfterFailedSync() {
             throw state.withLock { $0.lastFailure }
                 ?? .logFailed("an fsync failed, and the affected writes have not been flushed yet")
         }
@@ -103,21 +103,21 @@ final class LogWriter: Sendable {
 
     private var hasEnded: Bool { segments.readState { $0.failure != nil || $0.isClosed } }
 
-    private func attendGroups() async {
+    private func superviseGroupWriter() async {
         while true {
             switch await groups.nextHalt() {
-            case .gathers(let duration): await pause(duration)
-            case .lacksRoom:
-                segments.work.ring()
+            case .groupWindow(let duration): await pause(duration)
+            case .awaitingSegment:
+                segments.work.signal()
                 await segments.readiness.wait()
             case .failed(let error):
                 let isFinal: Bool = hasEnded || failed(error)
                 wakeWaiting()
-                if isFinal { groups.giveUp() } else { await pause(LogWriter.retryPause) }
+                if isFinal { groups.abandon() } else { await pause(LogWriter.retryDelay) }
             case .drained: wakeWaiting()
             case .stopped: return wakeWaiting()
             }
-            groups.goOn()
+            groups.resume()
         }
     }
 
@@ -146,9 +146,9 @@ final class LogWriter: Sendable {
     // MARK: Syncs
 
     /// Whether the injected bug that treats a failed sync as successful is enabled.
-    static var isBelieved: Bool {
+    static var ignoresFailedSync: Bool {
         #if PLANTS
-        return Plant.isOn(.believeFailedSync)
+        return InjectedBug.isEnabled(.believeFailedSync)
         #else
         return false
         #endif
@@ -171,7 +171,7 @@ final class LogWriter: Sendable {
             }
             next?.resume()
         }
-        _ = segments.rescue()
+        _ = segments.requestFlushAfterFailedSync()
         try await syncAll()
     }
 
@@ -182,11 +182,11 @@ final class LogWriter: Sendable {
                 (state.unsynced, state.active, state.active?.end ?? 0, state.trustedFrom)
             }
         // By the time its event loop runs this, a shard has written the header of every chunk that it reserved earlier.
-        var ends: [LogPlace] = []
-        for shard in shards { ends.append(await shard.loop.value { shard.settle() }) }
+        var ends: [SegmentOffset] = []
+        for shard in shards { ends.append(await shard.loop.value { shard.prepareForSync() }) }
         // No shard writes to these segments anymore, so this sync is their last.
         let left: [UInt64] = segments.readState { state in
-            before.toSync.map(\.id).filter { $0 != before.active?.id && state.ledger.isLeft($0) }
+            before.toSync.map(\.id).filter { $0 != before.active?.id && state.ledger.isSealedAndReleased($0) }
         }
         // Some segments may have become clean while others were being synced.
         for segment in before.toSync where segments.readState({ $0.syncedFrom <= segment.id }) {
@@ -195,11 +195,11 @@ final class LogWriter: Sendable {
             } catch .closed {
                 continue  // a clean segment that was removed meanwhile
             } catch {
-                if LogWriter.isBelieved { continue }
-                segments.distrust(segment.id)
+                if LogWriter.ignoresFailedSync { continue }
+                segments.recordFailedSync(segment.id)
                 // Move shards that still fill a chunk there to another segment, so that its dirty tables are known.
-                for shard in shards { _ = await shard.loop.value { shard.settle() } }
-                _ = segments.rescue()
+                for shard in shards { _ = await shard.loop.value { shard.prepareForSync() } }
+                _ = segments.requestFlushAfterFailedSync()
                 throw LogWriter.logError(error)
             }
         }

@@ -31,7 +31,7 @@ struct SegmentLengths {
     }
 
     /// Adds the next chunk of the segment most recently passed to `begin`.
-    mutating func add(_ head: ChunkHead, at offset: Int, isWhole: Bool) {
+    mutating func add(_ head: ChunkHeader, at offset: Int, isWhole: Bool) {
         guard let last = entries.indices.last else { return }
         entries[last].declaredByteCount = max(entries[last].declaredByteCount, head.segmentByteCount)
         entries[last].end = offset + head.extent
@@ -51,7 +51,7 @@ struct SegmentLengths {
             isOrdered = isOrdered || entry.declaredByteCount > 0
             if let finding = SegmentLengths.finding(entry, nextSays: evidence.end(of: entry.segment)) {
                 found.append(finding)
-            } else if entry.byteCount < LogFormat.firstChunkOffset + ChunkHead.byteCount,
+            } else if entry.byteCount < LogFormat.firstChunkOffset + ChunkHeader.byteCount,
                 location?.lists(entry.segment) == true
             {
                 let reason: String = "the file has \(entry.byteCount) bytes, fewer than any segment"

@@ -1,11 +1,11 @@
 import Primitives
 
 /// A physical location in the commit log: a segment and an offset.
-struct LogPlace: Hashable, Comparable, Sendable {
+struct SegmentOffset: Hashable, Comparable, Sendable {
     var segment: UInt64
     var offset: Int
 
-    static func < (left: LogPlace, right: LogPlace) -> Bool {
+    static func < (left: SegmentOffset, right: SegmentOffset) -> Bool {
         left.segment != right.segment ? left.segment < right.segment : left.offset < right.offset
     }
 }
@@ -32,7 +32,7 @@ struct SyncMark: Equatable {
     /// The same offset for the previous segment, or 0 if that segment is untrusted.
     var previousEnd: Int
     /// The end of each shard's last record. All earlier records are present.
-    var ends: [LogPlace]
+    var ends: [SegmentOffset]
 
     var slotOffset: Int { Int(number & 1) * SyncMark.slotByteCount }
 
@@ -54,7 +54,7 @@ struct SyncMark: Equatable {
         writer.write(checksum)
     }
 
-    init(segment: UInt64, trustedFrom: UInt64, number: UInt64, headsBefore: Int, previousEnd: Int, ends: [LogPlace]) {
+    init(segment: UInt64, trustedFrom: UInt64, number: UInt64, headsBefore: Int, previousEnd: Int, ends: [SegmentOffset]) {
         self.segment = segment
         self.trustedFrom = trustedFrom
         self.number = number
@@ -77,7 +77,7 @@ struct SyncMark: Equatable {
         self.ends = []
         for _ in 0..<count {
             let place: UInt64 = try reader.readUInt64()
-            ends.append(LogPlace(segment: place, offset: Int(try reader.readUInt32())))
+            ends.append(SegmentOffset(segment: place, offset: Int(try reader.readUInt32())))
         }
         let computed: UInt32 = Checksum.crc32c(slot.extracting(0..<reader.offset))
         let offset: Int = reader.offset

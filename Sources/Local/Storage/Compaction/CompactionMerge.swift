@@ -35,13 +35,13 @@ package struct CompactionPurge {
 private final class MergeSource {
     enum State {
         /// The cursor must be advanced.
-        case behind
+        case needsAdvance
         case ready
         case ended
     }
 
     let cursor: any SourceCursor
-    var partition: State = .behind
+    var partition: State = .needsAdvance
     var row: State = .ended
     /// The token of the current partition.
     var token: Token = .minimum
@@ -116,17 +116,17 @@ final class CompactionMerge {
                 continue
             }
             key = members[0].cursor.key
-            for member in members { member.row = .behind }
+            for member in members { member.row = .needsAdvance }
             try mergeHead()
             return .ready
         }
     }
 
     private func findPartition() throws(StorageError) -> SourceStep {
-        for member in members { member.partition = .behind }
+        for member in members { member.partition = .needsAdvance }
         members.removeAll(keepingCapacity: true)
         used.removeAll(keepingCapacity: true)
-        for source in sources where source.partition == .behind {
+        for source in sources where source.partition == .needsAdvance {
             guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
             source.token = source.cursor.token
             if source.partition == .ended { sources.removeAll { $0 === source } }
@@ -204,9 +204,9 @@ final class CompactionMerge {
     /// Advances to the partition's next row that is not empty after purging.
     func nextRow() throws(StorageError) -> SourceStep {
         while true {
-            for member in used { member.row = .behind }
+            for member in used { member.row = .needsAdvance }
             used.removeAll(keepingCapacity: true)
-            for member in members where member.row == .behind {
+            for member in members where member.row == .needsAdvance {
                 guard try move(member, \.row, try member.cursor.nextRow()) else { return .blocked }
             }
             for member in members where member.row == .ready { joinRow(member) }

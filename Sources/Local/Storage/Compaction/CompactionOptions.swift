@@ -52,14 +52,14 @@ package struct CompactionOptions: Sendable, Equatable {
     ///
     /// - Parameter all: every live SSTable, including those that are not eligible.
     package func tombstonePicks(
-        _ files: [CompactionCandidate], among all: [CompactionCandidate], _ scene: CompactionScene
+        _ files: [CompactionCandidate], among all: [CompactionCandidate], _ scene: CompactionContext
     ) -> [CompactionCandidate] {
         var picks: [(share: Double, file: CompactionCandidate)] = []
         for file in files where file.statistics.tombstoneCount > 0 {
             guard file.createdSeconds &+ waitSeconds <= scene.nowSeconds else { continue }
             let start: Int64 = file.graceStart ?? scene.grace.start(at: scene.nowSeconds)
             let share: Double = file.statistics.droppableTombstoneRatio(before: start)
-            if share > tombstoneThreshold, isAlone(file, among: all) { picks.append((share, file)) }
+            if share > tombstoneThreshold, shadowsNoOtherSSTable(file, among: all) { picks.append((share, file)) }
         }
         return picks.sorted { ($1.share, $0.file.generation) < ($0.share, $1.file.generation) }.map(\.file)
     }
@@ -70,7 +70,7 @@ package struct CompactionOptions: Sendable, Equatable {
     }
 
     /// Whether no other SSTable can contain data that this one's tombstones still shadow.
-    private func isAlone(_ file: CompactionCandidate, among all: [CompactionCandidate]) -> Bool {
+    private func shadowsNoOtherSSTable(_ file: CompactionCandidate, among all: [CompactionCandidate]) -> Bool {
         if isUncheckedTombstoneCompaction { return true }
         return !all.contains { other in
             other.generation != file.generation && other.tokens.overlaps(file.tokens)

@@ -45,21 +45,21 @@ package final class CompactionPass {
     private let merge: CompactionMerge
     private let logPosition: UInt64
     private let repairedAtSeconds: Int64
-    private var turn: CompactionTurn
+    private var turn: CompactionTimeSlice
     private var pieceIndex = 0
     /// Whether the merge is positioned on a partition that has not been written yet.
     private var isOnPartition = false
-    private var isOver = false
+    private var isFinished = false
     /// The total size of the finished SSTables.
     private var finishedByteCount = 0
-    private var untilTurn: Int = CompactionTurn.rowCount
+    private var rowsUntilYield: Int = CompactionTimeSlice.rowCount
     package private(set) var rowCount = 0
     package private(set) var partitionCount = 0
 
     init(_ run: CompactionRun, _ inputs: [SSTable], _ job: CompactionJob) {
         self.run = run
         self.job = job
-        self.turn = CompactionTurn(time: job.time, throttle: job.throttle)
+        self.turn = CompactionTimeSlice(time: job.time, throttle: job.throttle)
         self.logPosition = inputs.map(\.statistics.logPosition).max() ?? 0
         self.repairedAtSeconds = inputs.map(\.statistics.repairedAtSeconds).min() ?? 0
         let cursors: [any SourceCursor] = inputs.map {
@@ -78,12 +78,12 @@ package final class CompactionPass {
 
     /// Writes the next nonempty piece. Returns nil after the last one. A failed call leaves no partial file.
     package func next() async throws(StorageError) -> CompactionPart? {
-        if isOver { return nil }
+        if isFinished { return nil }
         var writer: SSTableWriter?
         do throws(StorageError) {
             while true {
                 if !isOnPartition, try await !findPartition() {
-                    isOver = true
+                    isFinished = true
                     return CompactionPart(output: try await finish(writer), end: .maximum, isLast: true)
                 }
                 let end: Token = pieceIndex < job.pieceEnds.count - 1 ? job.pieceEnds[pieceIndex] : .maximum
@@ -92,8 +92,8 @@ package final class CompactionPass {
                     guard let full = writer else { continue }
                     writer = nil
                     #if PLANTS
-                    if Plant.isOn(.forgetRestOfMerge) {
-                        isOver = true
+                    if InjectedBug.isEnabled(.forgetRestOfMerge) {
+                        isFinished = true
                         return CompactionPart(output: try await finish(full), end: .maximum, isLast: true)
                     }
                     #endif
@@ -161,12 +161,12 @@ package final class CompactionPass {
             }
             try writer.addRow(clustering: merge.clustering, row: merge.row)
             rowCount += 1
-            untilTurn -= 1
-            if untilTurn <= 0 || writer.needsDrain { try await endTurn(writer) }
+            rowsUntilYield -= 1
+            if rowsUntilYield <= 0 || writer.needsDrain { try await yieldAndThrottle(writer) }
         }
         if isOpen { writer.endPartition() }
-        untilTurn -= 4
-        if untilTurn <= 0 { try await endTurn(writer) }
+        rowsUntilYield -= 4
+        if rowsUntilYield <= 0 { try await yieldAndThrottle(writer) }
     }
 
     /// Whether a partition has something to keep even without rows.
@@ -184,8 +184,8 @@ package final class CompactionPass {
     }
 
     /// Drains the writer, yields the event loop, and applies the throughput limit.
-    private func endTurn(_ writer: SSTableWriter) async throws(StorageError) {
-        untilTurn = CompactionTurn.rowCount
+    private func yieldAndThrottle(_ writer: SSTableWriter) async throws(StorageError) {
+        rowsUntilYield = CompactionTimeSlice.rowCount
         if run.isCancelled || Task.isCancelled { throw .cancelled }
         if writer.needsDrain { try await writer.drain() }
         let written: Int = finishedByteCount + writer.byteCount
@@ -195,7 +195,7 @@ package final class CompactionPass {
 }
 
 /// Tracks when a compaction last yielded its event loop, and how many bytes it has charged to the throttle.
-private struct CompactionTurn {
+private struct CompactionTimeSlice {
     /// The number of rows between checks of the clock and of cancellation.
     static let rowCount = 128
     /// How long a compaction may run before it yields.
@@ -218,7 +218,7 @@ private struct CompactionTurn {
         if let throttle { try await throttle.spend(spent) }
         let now: UInt64 = time.monotonicNanoseconds
         // A simulated clock does not advance while code runs, so also yield when no time has passed.
-        guard now &- startNanoseconds >= CompactionTurn.nanoseconds || now == startNanoseconds else { return }
+        guard now &- startNanoseconds >= CompactionTimeSlice.nanoseconds || now == startNanoseconds else { return }
         await Task.yield()
         startNanoseconds = time.monotonicNanoseconds
     }

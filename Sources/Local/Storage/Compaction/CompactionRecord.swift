@@ -16,7 +16,7 @@ package enum CompactionKind: String, Sendable, CaseIterable {
     case cleanup
 
     /// The name that Cassandra's tools display.
-    package var word: String {
+    package var displayName: String {
         switch self {
         case .compaction: "Compaction"
         case .scrub: "Scrub"

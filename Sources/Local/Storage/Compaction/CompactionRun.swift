@@ -68,7 +68,7 @@ package final class CompactionRun: Sendable {
     private static func partitionCount(of inputs: [SSTable]) -> Int {
         let sum: Int = inputs.reduce(0) { $0 + $1.statistics.partitionCount }
         // Only SSTables in the first format have key sketches, and only their filters need the count.
-        guard inputs.count > 1, inputs.allSatisfy({ $0.form == .first }) else { return sum }
+        guard inputs.count > 1, inputs.allSatisfy({ $0.format == .first }) else { return sum }
         var sketch = KeySketch()
         for input in inputs { sketch.merge(input.statistics.keySketch) }
         // The estimate can be off by a few percent, so err toward a slightly larger filter.

@@ -9,22 +9,22 @@ import Primitives
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 package final class CompactionScheduler: @unchecked Sendable {
     /// The maximum number of concurrent compactions of at least each size.
-    private static let places: [(byteCount: Int, count: Int)] = [
+    private static let slotLimits: [(byteCount: Int, count: Int)] = [
         (0, 4), (16 << 20, 3), (256 << 20, 2), (4 << 30, 1),
     ]
     /// The maximum number of concurrent automatic compactions per shard.
-    package static var mergerLimit: Int { places[0].count }
+    package static var concurrencyLimit: Int { slotLimits[0].count }
     /// The interval for rechecking tables without flushes: tombstones become droppable, and disk space may free up.
-    private static var lookPause: Duration { .seconds(60) }
+    private static var recheckInterval: Duration { .seconds(60) }
     /// The time without flushes after which the shard compacts more than the write load requires.
-    private static var quietPause: Duration { .seconds(10) }
+    private static var idleDelay: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
     private(set) var compactionQueue: [TableStore] = []
     /// The running automatic compactions.
-    private(set) var mergers: [UUID: Merger] = [:]
+    private(set) var runningCompactions: [UUID: BackgroundCompaction] = [:]
     /// The timer that rechecks tables without flushes.
-    private var lookTimer: (any LoopTimer)?
+    private var recheckTimer: (any LoopTimer)?
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false
     private var quietTimer: (any LoopTimer)?
@@ -38,18 +38,18 @@ package final class CompactionScheduler: @unchecked Sendable {
         shard.mustBeOnLoop()
         guard shard.isOpen, shard.options.isCompactionEnabled, !shard.isClosed,
             table.compaction.isAutoCompactionEnabled,
-            table.isWorthALook,
+            table.mayNeedCompaction,
             shard.table(table.id) === table
         else { return }
         if !compactionQueue.contains(where: { $0 === table }) { compactionQueue.append(table) }
-        startMergers()
-        lookAgainLater()
+        startCompactions()
+        scheduleRecheck()
     }
 
-    private func lookAgainLater() {
-        guard lookTimer == nil, !shard.isClosed else { return }
-        lookTimer = shard.schedule(after: CompactionScheduler.lookPause) { [unowned self] shard in
-            lookTimer = nil
+    private func scheduleRecheck() {
+        guard recheckTimer == nil, !shard.isClosed else { return }
+        recheckTimer = shard.schedule(after: CompactionScheduler.recheckInterval) { [unowned self] shard in
+            recheckTimer = nil
             for id in shard.tableIDs {
                 guard let table = shard.table(id), table.changesWithTime else { continue }
                 table.compaction.invalidateRequests()
@@ -59,11 +59,11 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     /// Restarts the idle timer after SSTables were added. When it fires, all tables are checked again.
-    func waitForQuiet() {
+    func restartIdleTimer() {
         guard !shard.isClosed else { return }
         isQuiet = false
         quietTimer?.cancel()
-        quietTimer = shard.schedule(after: CompactionScheduler.quietPause) { [unowned self] shard in
+        quietTimer = shard.schedule(after: CompactionScheduler.idleDelay) { [unowned self] shard in
             guard !shard.isClosed else { return }
             quietTimer = nil
             isQuiet = true
@@ -78,53 +78,53 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     /// Starts as many compactions as there are free slots.
-    func startMergers() {
-        while !shard.isClosed, let wish = takeWish() {
+    func startCompactions() {
+        while !shard.isClosed, let wish = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
             wish.table.compaction.claim(wish.generations)
-            mergers[id] = Merger(
+            runningCompactions[id] = BackgroundCompaction(
                 byteCount: wish.byteCount,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
-                    await carryOut(wish)
+                    await execute(wish)
                     wish.table.compaction.unclaim(wish.generations)
-                    wish.table.mergeGate.endSharing()
-                    mergers[id] = nil
+                    wish.table.compactionLock.unlockShared()
+                    runningCompactions[id] = nil
                     // The output may enable another compaction. A postponed one waits for the next trigger.
                     if wish.table.compaction.failure == nil { requestCompaction(wish.table) }
-                    startMergers()
+                    startCompactions()
                     withExtendedLifetime(shard) {}
                 })
         }
     }
 
     /// Whether another compaction of this size may start.
-    private func hasPlace(for byteCount: Int) -> Bool {
-        CompactionScheduler.places.allSatisfy { place in
-            byteCount < place.byteCount || mergers.values.count { $0.byteCount >= place.byteCount } < place.count
+    private func hasFreeSlot(for byteCount: Int) -> Bool {
+        CompactionScheduler.slotLimits.allSatisfy { place in
+            byteCount < place.byteCount || runningCompactions.values.count { $0.byteCount >= place.byteCount } < place.count
         }
     }
 
     /// Returns the smallest compaction that a queued table needs and that has a free slot. That table stays queued,
     /// because it may need more. Tables that need nothing are dequeued.
-    private func takeWish() -> MergeWish? {
-        guard hasPlace(for: 0) else { return nil }
-        var best: MergeWish?
+    private func nextRequest() -> CompactionRequest? {
+        guard hasFreeSlot(for: 0) else { return nil }
+        var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
-            guard !table.compaction.isBlocked, table.mergeGate.isOpen else { return false }
-            let wishes: [MergeWish] = table.wishes
-            if let wish = wishes.first(where: { hasPlace(for: $0.byteCount) }),
+            guard !table.compaction.isBlocked, table.compactionLock.isOpen else { return false }
+            let wishes: [CompactionRequest] = table.compactionRequests
+            if let wish = wishes.first(where: { hasFreeSlot(for: $0.byteCount) }),
                 best.map({ wish.byteCount < $0.byteCount }) ?? true
             {
                 best = wish
             }
             return wishes.isEmpty
         }
-        guard let best, best.table.mergeGate.share() else { return nil }
+        guard let best, best.table.compactionLock.tryLockShared() else { return nil }
         return best
     }
 
-    private func carryOut(_ wish: MergeWish) async {
+    private func execute(_ wish: CompactionRequest) async {
         let table: TableStore = wish.table
         let generations: [UInt64] = table.sstables(wish.generations).map(\.generation)
         guard !table.compaction.isBlocked, table.compaction.isAutoCompactionEnabled, !shard.isClosed,
@@ -144,7 +144,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, isPatient: true, isAutomatic: true)
             case .clean: try await shard.clean(table.sstables(generations), of: table)
-            case .findCopies: try await table.findTextCopies(among: table.sstables(generations))
+            case .findCopies: try await table.findDuplicateTexts(among: table.sstables(generations))
             }
             table.compaction.clearFailure()
         } catch .cancelled {
@@ -152,12 +152,12 @@ package final class CompactionScheduler: @unchecked Sendable {
         } catch {
             if case .damaged(let path, _, _) = error, table.sstables.contains(where: { $0.table.path == path }) {
                 // Quarantine the corrupt SSTable. The others are compacted without it.
-                return shard.maintenance.corruption.noteDamage(of: path, in: table, error)
+                return shard.maintenance.corruption.recordCorruption(of: path, in: table, error)
             }
             guard !shard.isClosed else { return }
             table.compaction.recordFailure(error)
             compactionQueue.removeAll { $0 === table }
-            shard.health.report(.mergeFailed(table: table.title, error))
+            shard.health.report(.compactionFailed(table: table.displayName, error))
         }
     }
 
@@ -172,17 +172,17 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     /// The pending compactions of the queued tables.
-    var backlog: MergeBacklog {
-        compactionQueue.reduce(into: MergeBacklog()) { sum, table in
-            let own: MergeBacklog = table.backlog
-            sum.mergeCount += own.mergeCount
+    var backlog: CompactionBacklog {
+        compactionQueue.reduce(into: CompactionBacklog()) { sum, table in
+            let own: CompactionBacklog = table.backlog
+            sum.compactionCount += own.compactionCount
             sum.fileCount += own.fileCount
             sum.byteCount += own.byteCount
         }
     }
 
     func cancelTimers() {
-        for timer in [lookTimer, quietTimer] { timer?.cancel() }
+        for timer in [recheckTimer, quietTimer] { timer?.cancel() }
     }
 
     /// Cancels the running compactions of all tables and empties the queue.
@@ -195,18 +195,18 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Waits until the compactions started by this scheduler have finished.
     func waitUntilStopped() async {
-        for merger in mergers.values { await merger.work.wait() }
+        for merger in runningCompactions.values { await merger.work.wait() }
     }
 }
 
 /// A compaction that runs in the background.
-struct Merger {
+struct BackgroundCompaction {
     let byteCount: Int
     let work: any BackgroundWork
 }
 
 /// A maintenance operation that a table needs on some of its SSTables.
-struct MergeWish {
+struct CompactionRequest {
     enum Kind {
         /// The SSTables are fully expired and can be dropped.
         case drop
@@ -216,7 +216,7 @@ struct MergeWish {
         case merge
         /// The SSTable may contain partitions that the node does not own.
         case clean
-        /// The SSTables may contain copies of the same texts; see `TextCopies`.
+        /// The SSTables may contain copies of the same texts; see `DuplicateTextDetector`.
         case findCopies
     }
 

@@ -8,18 +8,18 @@ struct CompactionSpace {
     let shard: ShardStore
 
     /// The backoff delays while recently replaced SSTables are still being read or removed.
-    private static let pauses: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
+    private static let backoffDelays: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
 
     /// Returns a compaction that fits in the free disk space, omitting the largest inputs if necessary.
     ///
     /// - Parameter mustOverlap: whether to fail if the remaining SSTables have no token in common.
-    func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> PiecewiseMerge {
+    func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> IncrementalCompaction {
         var sizes: [UInt64: Int] = [:]
         for file in inputs {
             sizes[file.generation] = try await file.table.byteCount(in: file.entry.tokens, shard.cache)
         }
-        func merge(_ files: [LiveSSTable]) -> PiecewiseMerge {
-            PiecewiseMerge(files, sizes: sizes, of: table, in: shard)
+        func merge(_ files: [LiveSSTable]) -> IncrementalCompaction {
+            IncrementalCompaction(files, sizes: sizes, of: table, in: shard)
         }
         let needed: Int = merge(inputs).neededByteCount
         let free: Int = try await freeByteCount(wanting: needed)
@@ -38,7 +38,7 @@ struct CompactionSpace {
 
     /// Rechecks the free space. A compaction relies on freeing finished inputs, but snapshots, backups and readers may
     /// pin them.
-    func checkRoom(for merge: PiecewiseMerge, upTo end: Token, of running: ActiveCompaction) async throws(StorageError)
+    func checkFreeSpace(for merge: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction) async throws(StorageError)
     {
         guard merge.isInPieces else { return }
         var needed: Int = 0
@@ -54,12 +54,12 @@ struct CompactionSpace {
 
     private func freeByteCount(wanting wanted: Int) async throws(StorageError) -> Int {
         var free: Int = try await freeByteCount()
-        for pause in Self.pauses where wanted > Self.usable(of: free) && shard.directory.hasRetiredFiles {
+        for pause in Self.backoffDelays where wanted > Self.usable(of: free) && shard.directory.hasRetiredFiles {
             do { try await shard.host.time.sleep(for: pause) } catch { throw .cancelled }
             free = try await freeByteCount()
         }
         guard wanted > Self.usable(of: free) else { return free }
-        await shard.backups.makeRoom(for: wanted + wanted / 8)
+        await shard.backups.reclaimDiskSpace(for: wanted + wanted / 8)
         return try await freeByteCount()
     }
 

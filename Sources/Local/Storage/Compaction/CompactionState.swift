@@ -5,7 +5,7 @@ struct CompactionState {
     /// Whether automatic compaction is enabled (`nodetool disableautocompaction`).
     var isAutoCompactionEnabled = true
     /// The cached compaction requests, or nil if they must be recomputed.
-    var cachedRequests: [MergeWish]?
+    var cachedRequests: [CompactionRequest]?
     private(set) var strategy: any CompactionStrategy = UnifiedStrategy()
     /// The running compactions.
     private(set) var active: [ActiveCompaction] = []

@@ -1,7 +1,7 @@
 package import DataModel
 
 /// The context that a strategy receives in addition to the SSTables.
-package struct CompactionScene: Sendable, Equatable {
+package struct CompactionContext: Sendable, Equatable {
     /// Seconds since 1970.
     package var nowSeconds: Int64 = 0
     package var grace: GracePeriod = GracePeriod(seconds: 0)
@@ -26,20 +26,20 @@ package protocol CompactionStrategy: Sendable {
     /// Returns the compactions that are worthwhile now, the most useful first. No SSTable is in two plans.
     ///
     /// - Parameter files: the live SSTables that are not being compacted, in any order.
-    func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan]
+    func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan]
 
     /// Returns the number of equal token ranges into which a compaction's output is split. A power of two.
     ///
     /// - Parameter density: the size of the output, scaled to the shard's entire token range.
-    func pieceCount(density: Double, _ scene: CompactionScene) -> Int
+    func pieceCount(density: Double, _ scene: CompactionContext) -> Int
 }
 
 extension CompactionStrategy {
     /// Output larger than about this many bytes is split into pieces.
-    static var standardPieceByteCount: Double { Double(1 << 30) }
+    static var defaultPieceByteCount: Double { Double(1 << 30) }
 
-    package func pieceCount(density: Double, _ scene: CompactionScene) -> Int {
-        PieceCount.nearest(density / Self.standardPieceByteCount)
+    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
+        PieceCount.nearest(density / Self.defaultPieceByteCount)
     }
 }
 
@@ -74,7 +74,7 @@ package enum CompactionClass: String, CaseIterable {
 
     package var className: String { CompactionClass.prefix + rawValue }
 
-    func refuseUnread(in reader: inout OptionReader) {
+    func rejectUnknownOptions(in reader: inout OptionReader) {
         let names: [String] = reader.unread.keys.sorted()
         reader.require(names.isEmpty, "Properties specified \(JavaText.list(names)) are not understood by \(rawValue)")
     }

@@ -14,7 +14,7 @@ final class Compactor: @unchecked Sendable {
     /// The time at which compactions expire cells. It must not be ahead, since the tombstones reach other replicas.
     var expirySeconds: Int64 { min(shard.host.time.wallSeconds, agreedSeconds() ?? .max) }
     /// Called after every successful compaction.
-    var whenCompacted: (@Sendable (CompactionRecord) -> Void)?
+    var onCompacted: (@Sendable (CompactionRecord) -> Void)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -31,31 +31,31 @@ final class Compactor: @unchecked Sendable {
     func compact(
         _ table: TableStore, _ kind: CompactionKind, choosing choose: ([LiveSSTable]) -> [LiveSSTable]
     ) async throws(StorageError) {
-        await table.mergeGate.enter()
-        var wanted: [UInt64] = choose(table.mergeable).map(\.generation)
+        await table.compactionLock.lockExclusive()
+        var wanted: [UInt64] = choose(table.compactable).map(\.generation)
         while !table.compaction.isBlocked, !shard.isClosed {
-            let claimed: [UInt64] = table.mergeable.map(\.generation).filter { wanted.contains($0) }
+            let claimed: [UInt64] = table.compactable.map(\.generation).filter { wanted.contains($0) }
             if claimed.isEmpty { break }
             let paths: [String] = table.sstables(claimed).map(\.table.path)
             table.compaction.claim(claimed)
-            table.mergeGate.beginSharing()
+            table.compactionLock.downgradeToShared()
             var failure: StorageError?
             do throws(StorageError) {
                 // If the compaction stops early, the next iteration continues with the rest of its inputs.
                 if try await compact(claimed, of: table, kind, isPatient: true) { wanted = [] }
             } catch { failure = error }
             table.compaction.unclaim(claimed)
-            table.mergeGate.endSharing()
+            table.compactionLock.unlockShared()
             if let failure {
                 // Retry without the corrupt SSTable.
                 guard case .damaged(let path, _, _) = failure, paths.contains(path) else {
                     throw failure
                 }
-                shard.maintenance.corruption.noteDamage(of: path, in: table, failure)
+                shard.maintenance.corruption.recordCorruption(of: path, in: table, failure)
             }
-            await table.mergeGate.enter()
+            await table.compactionLock.lockExclusive()
         }
-        table.mergeGate.leave()
+        table.compactionLock.unlockExclusive()
         // The scheduler sets this again if it still cannot proceed.
         table.compaction.clearFailure()
         shard.maintenance.scheduler.requestCompaction(table)
@@ -78,17 +78,17 @@ final class Compactor: @unchecked Sendable {
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
         let space: CompactionSpace = CompactionSpace(table: table, shard: shard)
-        var merge: PiecewiseMerge = try await plan(generations, space, isAutomatic: isAutomatic)
+        var merge: IncrementalCompaction = try await plan(generations, space, isAutomatic: isAutomatic)
         let running = ActiveCompaction(
             CompactionRun(inputs: merge.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
         table.compaction.begin(running)
         defer {
             table.compaction.end(running)
-            running.tellWaiting()
+            running.resumeWaiters()
         }
         let pass: CompactionPass = running.run.begin(merge.job)
         var result = CompactionResult(of: running.run)
-        try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd, of: running)
+        try await space.checkFreeSpace(for: merge, upTo: pass.nextPieceEnd, of: running)
         while let part = try await pass.next() {
             let output: LiveSSTable? = try await open(part, of: merge)
             let isWhole: Bool = part.isLast && merge.doneEnd == nil
@@ -103,44 +103,44 @@ final class Compactor: @unchecked Sendable {
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             if part.isLast { break }
-            if isPatient, table.mergeGate.isAwaited {
+            if isPatient, table.compactionLock.isAwaited {
                 result.count(pass)
-                tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
+                notifyCompacted(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
-            try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd, of: running)
+            try await space.checkFreeSpace(for: merge, upTo: pass.nextPieceEnd, of: running)
         }
         result.count(pass)
         table.counters.compactionCount += 1
         whenDone(result)
-        tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
+        notifyCompacted(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
         return true
     }
 
     private func plan(_ generations: [UInt64], _ space: CompactionSpace, isAutomatic: Bool) async throws(StorageError)
-        -> PiecewiseMerge
+        -> IncrementalCompaction
     {
         let table: TableStore = space.table
-        let merge: PiecewiseMerge
+        let merge: IncrementalCompaction
         do throws(StorageError) {
             merge = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
         } catch {
-            try checkIsWanted(generations, of: table)
+            try checkIsStillValid(generations, of: table)
             throw error
         }
         try await shard.keepForeignRows(of: merge.inputs, in: table)
-        try checkIsWanted(merge.inputs.map(\.generation), of: table)
+        try checkIsStillValid(merge.inputs.map(\.generation), of: table)
         return merge
     }
 
     /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
-    private func checkIsWanted(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
+    private func checkIsStillValid(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
         guard !table.compaction.isBlocked, !shard.isClosed, !generations.isEmpty,
             Set(table.sstables.map(\.generation)).isSuperset(of: generations)
         else { throw .cancelled }
     }
 
-    private func open(_ part: CompactionPart, of merge: PiecewiseMerge) async throws(StorageError) -> LiveSSTable? {
+    private func open(_ part: CompactionPart, of merge: IncrementalCompaction) async throws(StorageError) -> LiveSSTable? {
         guard let output = part.output else { return nil }
         let firstWrite: Int64 = merge.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
         return try await shard.directory.open(output, tokens: merge.tokens(of: part), firstWriteSeconds: firstWrite)
@@ -149,7 +149,7 @@ final class Compactor: @unchecked Sendable {
 
     /// Makes a finished piece live and removes its token range from the inputs.
     private func replace(
-        _ merge: inout PiecewiseMerge, with output: LiveSSTable?, after part: CompactionPart
+        _ merge: inout IncrementalCompaction, with output: LiveSSTable?, after part: CompactionPart
     ) async throws(StorageError) {
         let table: TableStore = merge.table
         let added: [LiveSSTable] = output.map { [$0] } ?? []
@@ -200,8 +200,8 @@ final class Compactor: @unchecked Sendable {
         return .timeBased(timestamp: UInt64(bitPattern: ticks), low: shard.host.entropy.next() | 0x0000_0100_0000_0000)
     }
 
-    private func tell(_ record: CompactionRecord) {
-        whenCompacted?(record)
+    private func notifyCompacted(_ record: CompactionRecord) {
+        onCompacted?(record)
     }
 
     /// The progress of the running compactions.
@@ -250,7 +250,7 @@ final class ActiveCompaction: @unchecked Sendable {
         run.cancel()
     }
 
-    func tellWaiting() {
+    func resumeWaiters() {
         let told: [UnsafeContinuation<Void, Never>] = waiting
         waiting.removeAll()
         for continuation in told { continuation.resume() }

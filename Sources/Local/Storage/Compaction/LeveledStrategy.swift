@@ -31,11 +31,11 @@ package struct LeveledStrategy: CompactionStrategy, Equatable {
 
     package var common: CompactionOptions { unified.common }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
         unified.plans(files, scene)
     }
 
-    package func pieceCount(density: Double, _ scene: CompactionScene) -> Int {
+    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
         unified.pieceCount(density: density, scene)
     }
 }

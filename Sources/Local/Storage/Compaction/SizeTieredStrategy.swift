@@ -36,7 +36,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         if high > low {
             (bucketLow, bucketHigh) = (low, high)
         } else {
-            reader.refuse(
+            reader.reject(
                 "bucket_high value (\(JavaText.double(high))) is less than or equal to the bucket_low value "
                     + "(\(JavaText.double(low)))")
         }
@@ -46,23 +46,23 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
     private mutating func readThresholds(_ reader: inout OptionReader, for owner: CompactionClass) {
         // Cassandra reports unknown options before invalid thresholds.
         let texts: (minimum: String?, maximum: String?) = (reader.text("min_threshold"), reader.text("max_threshold"))
-        owner.refuseUnread(in: &reader)
+        owner.rejectUnknownOptions(in: &reader)
         func threshold(_ name: String, _ text: String?) -> Int? {
             guard let text else { return nil }
             if let value = Int32(text), !text.hasPrefix("+"), !text.hasPrefix("-") { return Int(value) }
-            reader.refuse("Invalid value \(text) for '\(name)' compaction sub-option - must be an integer")
+            reader.reject("Invalid value \(text) for '\(name)' compaction sub-option - must be an integer")
             return nil
         }
         let minimum: Int = threshold("min_threshold", texts.minimum) ?? minimumThreshold
         let maximum: Int = threshold("max_threshold", texts.maximum) ?? maximumThreshold
         if minimum == 0 || maximum == 0 {
-            reader.refuse(
+            reader.reject(
                 "Disabling compaction by setting compaction thresholds to 0 has been removed, "
                     + "set the compaction option 'enabled' to false instead.")
         } else if minimum < 2 {
-            reader.refuse("Min compaction threshold cannot be less than 2 (got \(minimum))")
+            reader.reject("Min compaction threshold cannot be less than 2 (got \(minimum))")
         } else if minimum > maximum {
-            reader.refuse(
+            reader.reject(
                 "Min compaction threshold (got \(minimum)) cannot be greater than max compaction threshold "
                     + "(got \(maximum))")
         } else {
@@ -70,7 +70,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         }
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         let plans: [CompactionPlan] = sizePlans(files)
         let picked: Set<UInt64> = Set(plans.flatMap(\.generations))

@@ -34,7 +34,7 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         }
         let aggressive: String = "unsafe_aggressive_sstable_expiration"
         if reader.boolean(aggressive, invalid: { "\(aggressive) is not 'true' or 'false' (\($0))" }) == true {
-            reader.refuse("\(aggressive) is requested but not allowed")
+            reader.reject("\(aggressive) is requested but not allowed")
         }
         sizes = SizeTieredStrategy(common, reading: &reader, for: .timeWindow)
     }
@@ -45,14 +45,14 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         return seconds / windowSeconds - (seconds % windowSeconds < 0 ? 1 : 0)
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         var windows: [Int64: [CompactionCandidate]] = [:]
         for file in files { windows[window(of: file), default: []].append(file) }
         var plans: [CompactionPlan] = []
         var picked: Set<UInt64> = []
         for (place, entry) in windows.sorted(by: { $0.key > $1.key }).enumerated() {
-            let found: [CompactionPlan] = place == 0 ? sizes.sizePlans(entry.value) : passed(entry.value)
+            let found: [CompactionPlan] = place == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
             plans += found
             for plan in found { picked.formUnion(plan.generations) }
         }
@@ -61,7 +61,7 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
     }
 
     /// Returns the compactions for a past window: one for each set of overlapping SSTables.
-    private func passed(_ files: [CompactionCandidate]) -> [CompactionPlan] {
+    private func pastWindowPlans(_ files: [CompactionCandidate]) -> [CompactionPlan] {
         OverlapSet.sets(files).filter { $0.depth > 1 }.map { set in
             let smallest: [CompactionCandidate] = set.files.sorted {
                 ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation)

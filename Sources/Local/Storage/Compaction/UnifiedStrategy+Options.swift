@@ -21,7 +21,7 @@ extension UnifiedStrategy {
         }
         readMinimumSize(&reader)
         readGrowth(&reader)
-        CompactionClass.unified.refuseUnread(in: &reader)
+        CompactionClass.unified.rejectUnknownOptions(in: &reader)
     }
 
     /// Parses `T4`, `L10`, `N`, or Cassandra's equivalent numbers: 2, −8, 0.
@@ -33,7 +33,7 @@ extension UnifiedStrategy {
             return Scaling(fanFactor: factor, threshold: first == "T" ? factor : 2)
         }
         guard let value = Int32(text) else {
-            reader.refuse("Scaling parameter \(text) must match N|L[0-9]+|T[0-9]+|[+-]?[0-9]+")
+            reader.reject("Scaling parameter \(text) must match N|L[0-9]+|T[0-9]+|[+-]?[0-9]+")
             return nil
         }
         let factor: Int = 2 + Int(min(value.magnitude, 1 << 20))
@@ -46,7 +46,7 @@ extension UnifiedStrategy {
         {
             baseShardCount = count
         }
-        mergeLimit = max(0, reader.integer("max_sstables_to_compact", as: Int32.self) ?? 0)
+        maximumInputCount = max(0, reader.integer("max_sstables_to_compact", as: Int32.self) ?? 0)
         let name: String = "expired_sstable_check_frequency_seconds"
         let seconds: Int64? = reader.value(
             name, { Int64($0) }, invalid: { "\($0) is not a parsable long (base10) for \(name)" })
@@ -58,7 +58,7 @@ extension UnifiedStrategy {
         guard let text = reader.text(name) else { return nil }
         guard let value = ByteSizeText.parse(text) else {
             let reason: String = text.hasSuffix("B") ? "null" : "\(text) does not end in unit B"
-            reader.refuse("\(name) \(text) is not a valid size in bytes: \(reason)")
+            reader.reject("\(name) \(text) is not a valid size in bytes: \(reason)")
             return nil
         }
         reader.require(value >= 1_048_576, "\(name) \(text) is not acceptable, size must be at least 1.000MiB")
@@ -85,7 +85,7 @@ extension UnifiedStrategy {
         let isPercent: Bool = number.hasSuffix("%")
         if isPercent { number = Self.trimmed(number.dropLast()) }
         guard let value = Double(number) else {
-            return reader.refuse(
+            return reader.reject(
                 "sstable_growth is not a valid number between 0 and 1: For input string: \"\(number)\"")
         }
         let share: Double = isPercent ? value / 100 : value

@@ -28,7 +28,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     var growth: Double = 1.0 / 3
     var flushByteCount: Double = 0
     /// The maximum number of SSTables per compaction; 0 for no limit.
-    var mergeLimit = 0
+    var maximumInputCount = 0
 
     /// The overlap depth to which an idle shard compacts.
     package static let quietDepth = 5
@@ -41,7 +41,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     private func scaling(of level: Int) -> Scaling { scalings[min(level, scalings.count - 1)] }
 
     /// Returns the 0-based level of a density.
-    package func level(density: Double, _ scene: CompactionScene) -> Int {
+    package func level(density: Double, _ scene: CompactionContext) -> Int {
         let flushed: Double = flushByteCount > 0 ? flushByteCount : Double(max(1, scene.flushByteCount))
         // The boundary is slightly below *f* flushes, so that the output of *f* flushes moves up a level even if one of
         // them was smaller. The output of *f* − 1 flushes must not.
@@ -54,7 +54,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         return level
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         var levels: [Int: [CompactionCandidate]] = [:]
         for file in files { levels[level(density: file.density, scene), default: []].append(file) }
@@ -88,13 +88,13 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         return CompactionPlan(limited(Array(smallest.prefix(excess + 1))), .quiet)
     }
 
-    /// Applies `mergeLimit`, preferring the lowest generations because they hold the oldest data.
+    /// Applies `maximumInputCount`, preferring the lowest generations because they hold the oldest data.
     private func limited(_ files: [CompactionCandidate]) -> [CompactionCandidate] {
-        guard mergeLimit >= 2, files.count > mergeLimit else { return files }
-        return Array(files.sorted { $0.generation < $1.generation }.prefix(mergeLimit))
+        guard maximumInputCount >= 2, files.count > maximumInputCount else { return files }
+        return Array(files.sorted { $0.generation < $1.generation }.prefix(maximumInputCount))
     }
 
-    package func pieceCount(density: Double, _ scene: CompactionScene) -> Int {
+    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
         // The ring is already split among the node's shards.
         let base: Int = max(1, baseShardCount / max(1, scene.shardCount))
         let most: Int = PieceCount.nearest(density / max(1, minimumByteCount * 1.414))

@@ -2,7 +2,7 @@ import DataModel
 import Primitives
 
 /// A clustering range of a partition in which no row has live data.
-struct DeadStretch: Sendable {
+struct DeadRange: Sendable {
     /// The range, from `start` (inclusive) to `end` (exclusive).
     var start: [UInt8]
     var end: [UInt8]
@@ -16,7 +16,7 @@ struct DeadStretch: Sendable {
     var position: LogPosition
 
     /// Merges with the range that starts where this one ends.
-    mutating func join(_ next: DeadStretch) {
+    mutating func join(_ next: DeadRange) {
         end = next.end
         last = next.last
         edgeLevel = next.edgeLevel
@@ -43,7 +43,7 @@ package struct DeadComparison: Sendable {
 
 /// Dead rows that a read skips in one step, from its current position to `bound`. In a forward read, `bound` is the
 /// exclusive end of the range. In a reversed read, it is the start.
-package struct DeadPassage {
+package struct DeadRowSkip {
     /// The end of the range that the read reaches first.
     var near: [UInt8]
     var bound: [UInt8]
@@ -61,7 +61,7 @@ package struct DeadPassage {
 /// Reads hold a reference while they are in the partition, so an evicted entry is emptied first.
 final class DeadPartition {
     let key: [UInt8]
-    private(set) var stretches: [DeadStretch] = []
+    private(set) var ranges: [DeadRange] = []
     /// The request counter at the last access, for LRU eviction.
     var lastUse: UInt64 = 0
 
@@ -74,15 +74,15 @@ final class DeadPartition {
         self.key = key
     }
 
-    var byteCount: Int { stretches.reduce(0) { $0 + $1.byteCount } }
+    var byteCount: Int { ranges.reduce(0) { $0 + $1.byteCount } }
 
-    func forget() {
-        stretches = []
+    func removeAll() {
+        ranges = []
     }
 
     /// Invalidates the range that contains a written row.
     func wrote(_ clustering: UnsafeRawBufferPointer) {
-        if let index = index(of: clustering) { stretches.remove(at: index) }
+        if let index = index(of: clustering) { ranges.remove(at: index) }
     }
 
     // MARK: Reads
@@ -91,28 +91,28 @@ final class DeadPartition {
     ///
     /// - Parameter comparison: set for a read that is compared with other replicas. Ranges whose digest contribution is
     ///   unknown are then not skipped.
-    func passage(
+    func skippableRows(
         from clustering: UnsafeRawBufferPointer, isReversed: Bool, now: Int64,
         comparison: DeadComparison?
-    ) -> DeadPassage? {
+    ) -> DeadRowSkip? {
         guard let first = index(of: clustering) else { return nil }
         let slice: ClusteringSlice? = comparison?.slices.firstEnding(after: clustering) ?? comparison?.slices.last
-        let near: [UInt8] = isReversed ? stretches[first].end : stretches[first].start
-        var passage = DeadPassage(near: near, bound: near, position: .start)
+        let near: [UInt8] = isReversed ? ranges[first].end : ranges[first].start
+        var passage = DeadRowSkip(near: near, bound: near, position: .start)
         var index: Int = first
-        while stretches.indices.contains(index), stretches[index].hashes.deadSince <= now,
-            passage.bound == (isReversed ? stretches[index].end : stretches[index].start)
+        while ranges.indices.contains(index), ranges[index].hashes.deadSince <= now,
+            passage.bound == (isReversed ? ranges[index].end : ranges[index].start)
         {
             if let comparison, let slice {
                 guard
                     let sum = DeadPartition.sum(
-                        of: stretches[index], comparison.graceStart, slice,
+                        of: ranges[index], comparison.graceStart, slice,
                         enteredAt: index == first ? clustering : nil, isReversed: isReversed)
                 else { break }
                 passage.sum += sum
             }
-            passage.bound = isReversed ? stretches[index].start : stretches[index].end
-            passage.position = max(passage.position, stretches[index].position)
+            passage.bound = isReversed ? ranges[index].start : ranges[index].end
+            passage.position = max(passage.position, ranges[index].position)
             index += isReversed ? -1 : 1
         }
         if index == first { return nil }
@@ -125,10 +125,10 @@ final class DeadPartition {
     /// - Parameter clustering: the read's current row, if it is inside the range. The stored sum includes the rows
     ///   before it.
     private static func sum(
-        of stretch: DeadStretch, _ graceStart: Int64, _ slice: ClusteringSlice,
+        of stretch: DeadRange, _ graceStart: Int64, _ slice: ClusteringSlice,
         enteredAt clustering: UnsafeRawBufferPointer?, isReversed: Bool
     ) -> DeadRowSum? {
-        if stretch.hashes.isForgotten(since: graceStart) { return DeadRowSum() }
+        if stretch.hashes.isPastGrace(since: graceStart) { return DeadRowSum() }
         let near: [UInt8] = isReversed ? stretch.last : stretch.first
         if let clustering, near.withUnsafeBytes({ ByteOrder.compare($0, clustering) }) != 0 { return nil }
         guard !ByteOrder.precedes(stretch.first, slice.start), ByteOrder.precedes(stretch.last, slice.end) else {
@@ -142,13 +142,13 @@ final class DeadPartition {
         let count: Int = abs(end - first)
         let step: Int = (count + DeadPartition.edgeLimit - 1) / DeadPartition.edgeLimit
         return stride(from: step, through: count, by: step).map { passed in
-            isReversed ? stretches[first - passed + 1].start : stretches[first + passed - 1].end
+            isReversed ? ranges[first - passed + 1].start : ranges[first + passed - 1].end
         }
     }
 
     private func index(of clustering: UnsafeRawBufferPointer) -> Int? {
         let index: Int = firstIndex { $0.withUnsafeBytes { ByteOrder.compare($0, clustering) > 0 } } - 1
-        guard index >= 0, stretches[index].end.withUnsafeBytes({ ByteOrder.compare(clustering, $0) < 0 }) else {
+        guard index >= 0, ranges[index].end.withUnsafeBytes({ ByteOrder.compare(clustering, $0) < 0 }) else {
             return nil
         }
         return index
@@ -157,10 +157,10 @@ final class DeadPartition {
     /// Binary search for the first range whose start satisfies `isLate`, which must be monotonic.
     private func firstIndex(where isLate: ([UInt8]) -> Bool) -> Int {
         var low = 0
-        var high: Int = stretches.count
+        var high: Int = ranges.count
         while low < high {
             let middle: Int = (low + high) / 2
-            if isLate(stretches[middle].start) { high = middle } else { low = middle + 1 }
+            if isLate(ranges[middle].start) { high = middle } else { low = middle + 1 }
         }
         return low
     }
@@ -168,37 +168,37 @@ final class DeadPartition {
     // MARK: Scan results
 
     /// Adds a range, replacing those that it overlaps.
-    func add(_ new: DeadStretch) {
+    func add(_ new: DeadRange) {
         var first: Int = firstIndex { !ByteOrder.precedes($0, new.start) }
         let end: Int = firstIndex { !ByteOrder.precedes($0, new.end) }
-        if first > 0, ByteOrder.precedes(new.start, stretches[first - 1].end) { first -= 1 }
-        stretches.replaceSubrange(first..<end, with: [new])
-        join(max(0, first - 1)..<min(stretches.count, first + 2), below: DeadRowSum.standardEdgeLevel)
-        keepLimit()
+        if first > 0, ByteOrder.precedes(new.start, ranges[first - 1].end) { first -= 1 }
+        ranges.replaceSubrange(first..<end, with: [new])
+        join(max(0, first - 1)..<min(ranges.count, first + 2), below: DeadRowSum.defaultEdgeLevel)
+        enforceLimit()
     }
 
     /// Merges adjacent ranges unless a boundary of at least `edgeLevel` separates them.
     private func join(_ range: Range<Int>, below edgeLevel: Int) {
-        var joined: [DeadStretch] = []
-        for stretch in stretches[range] {
+        var joined: [DeadRange] = []
+        for stretch in ranges[range] {
             if let last = joined.last, last.end == stretch.start, last.edgeLevel < edgeLevel {
                 joined[joined.count - 1].join(stretch)
             } else {
                 joined.append(stretch)
             }
         }
-        if joined.count < range.count { stretches.replaceSubrange(range, with: joined) }
+        if joined.count < range.count { ranges.replaceSubrange(range, with: joined) }
     }
 
-    private func keepLimit() {
+    private func enforceLimit() {
         guard byteCount > DeadPartition.byteLimit else { return }
-        var edgeLevel: Int = DeadRowSum.standardEdgeLevel
+        var edgeLevel: Int = DeadRowSum.defaultEdgeLevel
         while byteCount > DeadPartition.byteLimit / 2, edgeLevel < 64 {
             edgeLevel += 1
-            join(stretches.indices, below: edgeLevel)
+            join(ranges.indices, below: edgeLevel)
         }
         while byteCount > DeadPartition.byteLimit / 2 {
-            stretches = stretches.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
+            ranges = ranges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
         }
     }
 }

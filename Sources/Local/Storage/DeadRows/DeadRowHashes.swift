@@ -30,8 +30,8 @@ package struct DeadRowSum: Hashable, Sendable {
     /// rows split partitions at the same positions.
     var edgeLevel: Int { isZero ? 0 : low.trailingZeroBitCount }
     /// The default boundary level between ranges: about one row in a thousand.
-    static let standardEdgeLevel = 10
-    package var isEdge: Bool { edgeLevel >= DeadRowSum.standardEdgeLevel }
+    static let defaultEdgeLevel = 10
+    package var isEdge: Bool { edgeLevel >= DeadRowSum.defaultEdgeLevel }
 
     package static func += (left: inout DeadRowSum, right: DeadRowSum) {
         left.low &+= right.low
@@ -98,11 +98,11 @@ struct DeadRowHashes: Hashable, Sendable {
     }
 
     /// Whether all tombstones predate `graceStart`, so that the rows contribute nothing to a digest.
-    func isForgotten(since graceStart: Int64) -> Bool { latest < graceStart }
+    func isPastGrace(since graceStart: Int64) -> Bool { latest < graceStart }
 
     /// Returns the sum without tombstones created before `graceStart`, or nil if that requires reading the rows.
     func sum(since graceStart: Int64) -> DeadRowSum? {
         if earliest >= graceStart { return sum }
-        return isForgotten(since: graceStart) ? DeadRowSum() : nil
+        return isPastGrace(since: graceStart) ? DeadRowSum() : nil
     }
 }

@@ -5,7 +5,7 @@ import Primitives
 /// Scans in the background for the extent of the dead rows around a position, so that reads can skip them.
 extension TableStore {
     /// The number of cursor steps between yields.
-    private static let stepsInATurn = 128
+    private static let stepsPerYield = 128
     /// A scan that was interrupted by writes continues only if it had taken this many steps.
     private static var worthwhileStepCount: Int { internalLimit(64, small: 2) }
 
@@ -14,12 +14,12 @@ extension TableStore {
         guard !dead.isSearching, shard.isOpen, !shard.isClosed else { return }
         dead.beginSearch()
         shard.maintenance.deadRowSearches[id] = shard.host.background.run("find dead rows", on: shard.loop) { [self] in
-            while let place = dead.nextPlace() {
+            while let place = dead.nextOrigin() {
                 do throws(StorageError) {
                     for isReversed in [false, true] {
                         var next: [UInt8]? = place.clustering
                         while let origin = next {
-                            next = try await search(DeadWalk(place, from: origin, isReversed: isReversed))
+                            next = try await search(TombstoneScan(place, from: origin, isReversed: isReversed))
                         }
                     }
                 } catch {
@@ -31,7 +31,7 @@ extension TableStore {
     }
 
     /// Scans dead rows until it reaches live data. Returns where to resume with a new cursor, if that is worthwhile.
-    private func search(_ walk: DeadWalk) async throws(StorageError) -> [UInt8]? {
+    private func search(_ walk: TombstoneScan) async throws(StorageError) -> [UInt8]? {
         dead.watch(for: walk)
         defer { dead.watch(for: nil) }
         let now: Int64 = shard.host.time.wallSeconds
@@ -42,8 +42,8 @@ extension TableStore {
         var stepCount = 0
         while true {
             stepCount += 1
-            if stepCount % TableStore.stepsInATurn == 0 { await Task.yield() }
-            if walk.isBroken || shard.isClosed { return nil }
+            if stepCount % TableStore.stepsPerYield == 0 { await Task.yield() }
+            if walk.isInvalidated || shard.isClosed { return nil }
             switch try cursor.step() {
             case .partition: continue
             case .blocked:
@@ -58,9 +58,9 @@ extension TableStore {
                 note(walk)
                 return stepCount < TableStore.worthwhileStepCount ? nil : walk.origin
             }
-            if let passage = cursor.passDead(at: now) {
+            if let passage = cursor.skipDeadRows(at: now) {
                 note(walk, upTo: passage.near)
-                walk.pass(to: passage.bound)
+                walk.skip(to: passage.bound)
                 continue
             }
             guard let found = try DeadRowHashes(cursor, now: now, scratch: &scratch) else {
@@ -69,14 +69,14 @@ extension TableStore {
             }
             // The boundary is after the row.
             if found.sum.isEdge, walk.isReversed { note(walk) }
-            walk.take(cursor.clustering, found)
+            walk.addRow(cursor.clustering, found)
             if found.sum.isEdge, !walk.isReversed { note(walk) }
         }
     }
 
     /// Publishes the rows that a scan has passed since the last call, so that reads can skip them.
-    private func note(_ walk: DeadWalk, upTo edge: [UInt8]? = nil) {
-        guard let stretch = walk.takeStretch(upTo: edge, position: shard.lastLogged) else { return }
+    private func note(_ walk: TombstoneScan, upTo edge: [UInt8]? = nil) {
+        guard let stretch = walk.takeRange(upTo: edge, position: shard.lastLogged) else { return }
         dead.add(stretch, walk.token, walk.key)
     }
 }

@@ -14,7 +14,7 @@ import Primitives
 /// Owned by a `TableStore` and confined to its shard's event loop.
 final class DeadRows {
     /// A row from which to scan in both directions.
-    struct Place: Equatable {
+    struct ScanOrigin: Equatable {
         let token: Token
         let key: [UInt8]
         let clustering: [UInt8]
@@ -24,8 +24,8 @@ final class DeadRows {
     private var partitions: [Token: DeadPartition] = [:]
     private var requestCount: UInt64 = 0
     /// The scan in progress.
-    private var walk: DeadWalk?
-    private(set) var places: [Place] = []
+    private var walk: TombstoneScan?
+    private(set) var pendingOrigins: [ScanOrigin] = []
     private(set) var isSearching = false
     /// Reads that are waiting for the scan.
     private var waiting: [UnsafeContinuation<Void, Never>] = []
@@ -39,7 +39,7 @@ final class DeadRows {
 
     /// The approximate memory limit, which is enough for a few million dead rows.
     static let byteLimit = 1 << 20
-    private static let placeLimit = 64
+    private static let originLimit = 64
     /// One in this many deletions is sampled, to check whether deletions are clustered.
     static let sampledDeletions = 4_096
 
@@ -56,9 +56,9 @@ final class DeadRows {
     }
 
     /// Queues a dead row for a scan of its neighbors. Returns false if it is already queued or the queue is full.
-    func suspect(_ place: Place) -> Bool {
-        guard places.count < DeadRows.placeLimit, !places.contains(place) else { return false }
-        places.append(place)
+    func enqueueScan(_ place: ScanOrigin) -> Bool {
+        guard pendingOrigins.count < DeadRows.originLimit, !pendingOrigins.contains(place) else { return false }
+        pendingOrigins.append(place)
         return true
     }
 
@@ -84,13 +84,13 @@ final class DeadRows {
     /// - Returns: whether a new position needs scanning.
     func wrote(_ mutation: RawSpan) -> Bool {
         #if PLANTS
-        if Plant.isOn(.overlookRevival) { return false }
+        if InjectedBug.isEnabled(.overlookRevival) { return false }
         #endif
         do throws(DecodingError) {
             var reader = try MutationReader(mutation)
             let token: Token = reader.token
             let partition: DeadPartition? = reader.key.withUnsafeBytes { self.partition(token, $0) }
-            let walk: DeadWalk? = self.walk?.token == token ? self.walk : nil
+            let walk: TombstoneScan? = self.walk?.token == token ? self.walk : nil
             if partition == nil, walk == nil, !wantsDeletion { return false }
             let key = reader.key
             var coversMany: Bool = !reader.partitionDeletion.isNone
@@ -100,33 +100,33 @@ final class DeadRows {
                 walk?.wrote([UInt8](copying: row.clustering))
                 if wantsDeletion, try RowReader(row.body).deletion.isNone == false {
                     wantsDeletion = false
-                    isFound = suspect(
-                        Place(
+                    isFound = enqueueScan(
+                        ScanOrigin(
                             token: token, key: [UInt8](copying: key), clustering: [UInt8](copying: row.clustering)))
                 }
             }
             if try reader.nextRange() != nil { coversMany = true }
             // A partition or range deletion changes the hashes of the dead rows that it covers.
-            if coversMany { forget(partition, walk) }
+            if coversMany { invalidate(partition, walk) }
             noteWatching()
             return isFound
         } catch {
             // An applied mutation should always decode. If it does not, clear the cache to stay correct.
-            forget()
+            invalidate()
             return false
         }
     }
 
-    private func forget(_ partition: DeadPartition?, _ walk: DeadWalk?) {
-        partition?.forget()
-        walk?.isBroken = true
+    private func invalidate(_ partition: DeadPartition?, _ walk: TombstoneScan?) {
+        partition?.removeAll()
+        walk?.isInvalidated = true
     }
 
     /// Clears the cache and invalidates the running scan, after rows were added or removed outside the write path.
-    func forget() {
-        for partition in partitions.values { partition.forget() }
+    func invalidate() {
+        for partition in partitions.values { partition.removeAll() }
         partitions.removeAll()
-        walk?.isBroken = true
+        walk?.isInvalidated = true
         noteWatching()
     }
 
@@ -141,42 +141,42 @@ final class DeadRows {
     }
 
     /// Returns the next position to scan. Nil ends the scan.
-    func nextPlace() -> Place? {
-        if places.isEmpty { isSearching = false }
+    func nextOrigin() -> ScanOrigin? {
+        if pendingOrigins.isEmpty { isSearching = false }
         for read in waiting { read.resume() }
         waiting.removeAll()
-        return places.isEmpty ? nil : places.removeFirst()
+        return pendingOrigins.isEmpty ? nil : pendingOrigins.removeFirst()
     }
 
     /// Registers the scan that is notified of writes from now on. Pass nil when it has finished.
-    func watch(for walk: DeadWalk?) {
+    func watch(for walk: TombstoneScan?) {
         self.walk = walk
         noteWatching()
     }
 
     /// Adds a range found by a scan.
-    func add(_ stretch: DeadStretch, _ token: Token, _ key: [UInt8]) {
+    func add(_ stretch: DeadRange, _ token: Token, _ key: [UInt8]) {
         let known: DeadPartition? = key.withUnsafeBytes { self.partition(token, $0) }
         let partition: DeadPartition = known ?? DeadPartition(key: key)
         if known == nil {
-            partitions[token]?.forget()
+            partitions[token]?.removeAll()
             partitions[token] = partition
             requestCount &+= 1
             partition.lastUse = requestCount
         }
         partition.add(stretch)
         isWatching = true
-        keepLimit()
+        enforceLimit()
     }
 
     /// Evicts the least recently used partitions until the cache is within its limit.
-    private func keepLimit() {
+    private func enforceLimit() {
         var byteCount: Int = partitions.values.reduce(0) { $0 + $1.byteCount }
         while byteCount > DeadRows.byteLimit,
             let oldest = partitions.min(by: { $0.value.lastUse < $1.value.lastUse })
         {
             byteCount -= oldest.value.byteCount
-            oldest.value.forget()
+            oldest.value.removeAll()
             partitions[oldest.key] = nil
         }
     }

@@ -9,80 +9,80 @@ import Environment
 package final class Backpressure: @unchecked Sendable {
     private unowned let shard: ShardStore
     /// The callbacks of throttled writes. Each receives whether its write is admitted.
-    private var line = WriteLine<(Bool) -> Void>()
-    private var isLineWatched = false
-    private var paceTimer: (any LoopTimer)?
+    private var queue = ThrottledWriteQueue<(Bool) -> Void>()
+    private var isPollScheduled = false
+    private var rateTimer: (any LoopTimer)?
     private var lastPaceByteCount = 0
 
     init(_ shard: ShardStore) {
         self.shard = shard
     }
 
-    var waitingCount: Int { line.count }
+    var waitingCount: Int { queue.count }
 
     /// Returns whether a new write is within the rate, and charges it if so.
     func admits(_ byteCount: Int, bytesPerSecond: Double) -> Bool {
-        line.admits(byteCount, bytesPerSecond: bytesPerSecond, now: shard.host.time.monotonicNanoseconds)
+        queue.admits(byteCount, bytesPerSecond: bytesPerSecond, now: shard.host.time.monotonicNanoseconds)
     }
 
     /// Queues a write that was rejected with `.overloaded`. Once admitted, it may be rejected again by the commit log
     /// or because memory is exhausted.
     ///
     /// - Parameter call: called later with true when the write is admitted, or false if the deadline passes first.
-    package func waitForTurn(byteCount: Int, until deadlineNanoseconds: UInt64, _ call: @escaping (Bool) -> Void) {
+    package func waitForAdmission(byteCount: Int, until deadlineNanoseconds: UInt64, _ call: @escaping (Bool) -> Void) {
         shard.mustBeOnLoop()
-        line.add(call, byteCount: byteCount, deadlineNanoseconds: deadlineNanoseconds)
-        watchLine()
+        queue.add(call, byteCount: byteCount, deadlineNanoseconds: deadlineNanoseconds)
+        scheduleQueuePoll()
     }
 
     /// Polls with a timer, because capacity has many sources: a flush, commit log progress, freed disk space.
-    private func watchLine() {
-        guard !isLineWatched, line.count > 0 else { return }
-        isLineWatched = true
+    private func scheduleQueuePoll() {
+        guard !isPollScheduled, queue.count > 0 else { return }
+        isPollScheduled = true
         _ = shard.loop.schedule(after: .milliseconds(1)) { [self, shard] in
-            isLineWatched = false
+            isPollScheduled = false
             let pace: Double? =
                 shard.maintenance.flusher.flushFailure == nil && !shard.isClosed ? shard.budget.bytesPerSecond : nil
-            for next in line.call(bytesPerSecond: pace, now: shard.host.time.monotonicNanoseconds) {
+            for next in queue.dequeueReady(bytesPerSecond: pace, now: shard.host.time.monotonicNanoseconds) {
                 next.waiter(next.hasTurn)
             }
-            watchLine()
+            scheduleQueuePoll()
         }
     }
 
     /// Checks after a flush whether compaction is keeping up, and starts throttling if not.
-    func watchPace() {
-        guard paceTimer == nil, !shard.isClosed, case let depth = mergeDepth, depth >= WritePace.slowDepth else {
+    func checkCompactionBacklog() {
+        guard rateTimer == nil, !shard.isClosed, case let depth = compactionDepth, depth >= CompactionBackpressure.throttleDepth else {
             return
         }
-        shard.health.report(.writesSlowed(shard: shard.index, fileCount: depth))
+        shard.health.report(.writesThrottled(shard: shard.index, fileCount: depth))
         lastPaceByteCount = shard.budget.mutationByteCount
-        paceTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.lookAtPace() }
+        rateTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.updateRate() }
     }
 
     /// The maximum number of SSTables awaiting compaction that cover one token.
-    private var mergeDepth: Int {
+    private var compactionDepth: Int {
         guard shard.options.isCompactionEnabled else { return 0 }
         return shard.tableIDs.reduce(0) { most, id in
             // A table with automatic compaction disabled must not throttle writes.
             guard let table = shard.table(id), table.compaction.isAutoCompactionEnabled else { return most }
-            return max(most, table.waitingDepth)
+            return max(most, table.pendingCompactionDepth)
         }
     }
 
-    private func lookAtPace() {
-        paceTimer = nil
+    private func updateRate() {
+        rateTimer = nil
         guard !shard.isClosed else { return }
         let taken: Int = shard.budget.mutationByteCount
-        shard.budget.adjustPace(depth: mergeDepth, writtenByteCount: taken - lastPaceByteCount)
+        shard.budget.updateCompactionBackpressure(depth: compactionDepth, writtenByteCount: taken - lastPaceByteCount)
         lastPaceByteCount = taken
-        guard shard.budget.pace.bytesPerSecond != nil else {
-            return shard.health.report(.writesAtFullSpeed(shard: shard.index))
+        guard shard.budget.compactionBackpressure.bytesPerSecond != nil else {
+            return shard.health.report(.writesUnthrottled(shard: shard.index))
         }
-        paceTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.lookAtPace() }
+        rateTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.updateRate() }
     }
 
     func cancelTimer() {
-        paceTimer?.cancel()
+        rateTimer?.cancel()
     }
 }

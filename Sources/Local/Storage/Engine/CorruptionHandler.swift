@@ -3,7 +3,7 @@ import Environment
 import Primitives
 
 /// A table's record of a corrupt SSTable.
-struct DamagedFile: Sendable {
+struct CorruptSSTable: Sendable {
     var entry: ShardManifest.File
     let path: String
     let reason: StorageError
@@ -30,42 +30,42 @@ struct DamagedFile: Sendable {
 ///
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class CorruptionHandler: @unchecked Sendable {
-    private static var retryPause: Duration { .seconds(10) }
+    private static var retryDelay: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
     /// The background scrubber. Nil until the engine is open.
-    var patrol: FilePatrol?
+    var scrubber: BackgroundScrubber?
 
     init(_ shard: ShardStore) {
         self.shard = shard
     }
 
     /// Quarantines an SSTable that could not be opened at startup.
-    func setAside(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
-        table.rangeState.corruptSSTables[entry.generation] = DamagedFile(
+    func quarantine(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
+        table.rangeState.corruptSSTables[entry.generation] = CorruptSSTable(
             entry: entry, path: shard.directory.folder + "/" + SSTableName.file(entry.generation), reason: reason,
             isReadable: false, isTainted: entry.deletions == .tainted)
-        tellOfDamage(entry.generation, of: table)
+        reportCorruption(entry.generation, of: table)
     }
 
     /// Records that a corrupt commit log may have held this node's only copy of writes to these tables. Reads of the
     /// tables fail until the data has been fetched from other replicas.
     ///
     /// This is modeled as a missing SSTable: a zero-byte placeholder stays in the manifest until the tables are healed.
-    func setAsideLog(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
+    func recordCommitLogLoss(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
         let lacking: [TableStore] = tables.filter { table in
             !(shard.directory.manifest.table(table.id)?.files.contains {
                 $0.byteCount == 0 && $0.tokens == shard.tokens && $0.gainedSeconds == nil
             } ?? false)
         }
         let entries: [(table: TableStore, file: ShardManifest.File)] = lacking.map { table in
-            let generation: UInt64 = shard.directory.takeGeneration()
+            let generation: UInt64 = shard.directory.allocateGeneration()
             return (table, ShardManifest.File(generation: generation, byteCount: 0, tokens: shard.tokens))
         }
         try await shard.directory.editManifest { manifest in
             for (table, file) in entries { manifest.change(table.id) { $0.files.append(file) } }
         }
-        for (table, file) in entries { setAside(file, of: table, reason) }
+        for (table, file) in entries { quarantine(file, of: table, reason) }
     }
 
     /// Marks tokens of tables as incomplete, durably, as if SSTables that covered them were missing.
@@ -75,7 +75,7 @@ final class CorruptionHandler: @unchecked Sendable {
         let runs: [ClosedRange<Token>] = ranges.clamped(to: shard.tokens).runs
         let entries: [(table: TableStore, file: ShardManifest.File)] = tables.flatMap { table in
             runs.map { run -> (table: TableStore, file: ShardManifest.File) in
-                var file = ShardManifest.File(generation: shard.directory.takeGeneration(), byteCount: 0, tokens: run)
+                var file = ShardManifest.File(generation: shard.directory.allocateGeneration(), byteCount: 0, tokens: run)
                 if isGained { file.firstWriteSeconds = shard.host.time.wallSeconds }
                 return (table, file)
             }
@@ -89,51 +89,51 @@ final class CorruptionHandler: @unchecked Sendable {
         }
         for (table, file) in entries where !table.isDropped {
             let path: String = shard.directory.folder + "/" + SSTableName.file(file.generation)
-            setAside(file, of: table, .damaged(file: path, offset: 0, reason: reason))
-            lookAgain(at: [file.generation], of: table)
+            quarantine(file, of: table, .damaged(file: path, offset: 0, reason: reason))
+            scheduleExamination(at: [file.generation], of: table)
         }
     }
 
     /// Subscribes to corruption that reads find in a live SSTable.
     func watch(_ file: LiveSSTable, of table: TableStore) {
         let (loop, id, generation): (any Loop, UUID, UInt64) = (shard.loop, table.id, file.generation)
-        file.table.watch { [weak anchor = shard.anchor] reason in
+        file.table.observeCorruption { [weak anchor = shard.anchor] reason in
             loop.execute { [weak anchor] in
                 guard let shard = anchor?.shard, let table = shard.table(id) else { return }
-                shard.maintenance.corruption.damageFound(in: generation, of: table, reason)
+                shard.maintenance.corruption.corruptionFound(in: generation, of: table, reason)
             }
         }
-        guard let flaw = file.table.flaw else { return }
+        guard let flaw = file.table.toleratedCorruption else { return }
         // No data is lost, and the next compaction rewrites the SSTable.
-        shard.health.setAside(
-            SetAsideFile(
-                path: file.table.path, table: table.id, name: table.title, shard: shard.index, generation: generation,
+        shard.health.quarantine(
+            QuarantinedSSTable(
+                path: file.table.path, table: table.id, name: table.displayName, shard: shard.index, generation: generation,
                 reason: flaw, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
     }
 
     /// Records corruption that a read has found in a live SSTable.
-    func damageFound(in generation: UInt64, of table: TableStore, _ reason: StorageError) {
+    func corruptionFound(in generation: UInt64, of table: TableStore, _ reason: StorageError) {
         guard !shard.isClosed, table.rangeState.corruptSSTables[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
         else { return }
-        table.rangeState.corruptSSTables[generation] = DamagedFile(
+        table.rangeState.corruptSSTables[generation] = CorruptSSTable(
             entry: file.entry, path: file.table.path, reason: reason, isReadable: true)
-        tellOfDamage(generation, of: table)
+        reportCorruption(generation, of: table)
         // The other SSTables are compacted without it.
         shard.maintenance.scheduler.requestCompaction(table)
-        lookAgain(at: [generation], of: table)
+        scheduleExamination(at: [generation], of: table)
     }
 
     /// Records corruption that a compaction has found in the live SSTable at a path.
-    func noteDamage(of path: String, in table: TableStore, _ reason: StorageError) {
+    func recordCorruption(of path: String, in table: TableStore, _ reason: StorageError) {
         guard let file = table.sstables.first(where: { $0.table.path == path }) else { return }
-        damageFound(in: file.generation, of: table, reason)
+        corruptionFound(in: file.generation, of: table, reason)
     }
 
     /// Quarantines again the readable SSTables whose healing from an incomplete replica was cut short by a restart.
     func resumeInterruptedHealing(of table: TableStore) {
         for file in table.sstables where file.entry.deletions == .tainted {
-            damageFound(
+            corruptionFound(
                 in: file.generation, of: table,
                 .damaged(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
             table.rangeState.corruptSSTables[file.generation]?.isTainted = true
@@ -141,7 +141,7 @@ final class CorruptionHandler: @unchecked Sendable {
     }
 
     /// Examines quarantined SSTables in the background, and rewrites those that have lost no data.
-    func lookAgain(at generations: [UInt64], of table: TableStore) {
+    func scheduleExamination(at generations: [UInt64], of table: TableStore) {
         if generations.isEmpty { return }
         shard.host.background.run("look at damaged files", on: shard.loop) { [self, shard] in
             for generation in generations {
@@ -149,30 +149,30 @@ final class CorruptionHandler: @unchecked Sendable {
                     do throws(StorageError) {
                         let lost: TokenRanges = try await examine(generation, of: table)
                         if lost.isEmpty, let file = described(generation, of: table),
-                            try await TableHealer(table, in: shard).renew(generation, without: lost) != nil
+                            try await TableHealer(table, in: shard).rewriteCorrupt(generation, without: lost) != nil
                         {
-                            shard.health.report(.fileRenewed(file))
+                            shard.health.report(.sstableRewritten(file))
                         }
                         break
                     } catch {
                         // The disk is failing or full, or the table is being truncated. Retry after a delay.
                     }
-                    do { try await shard.host.time.sleep(for: CorruptionHandler.retryPause) } catch { return }
+                    do { try await shard.host.time.sleep(for: CorruptionHandler.retryDelay) } catch { return }
                 }
             }
         }
     }
 
-    private func tellOfDamage(_ generation: UInt64, of table: TableStore) {
+    private func reportCorruption(_ generation: UInt64, of table: TableStore) {
         guard let file = described(generation, of: table) else { return }
-        shard.health.setAside(file)
+        shard.health.quarantine(file)
         if let lost = file.lost, !lost.isEmpty { shard.health.report(.tokensLost(file)) }
     }
 
-    func described(_ generation: UInt64, of table: TableStore) -> SetAsideFile? {
+    func described(_ generation: UInt64, of table: TableStore) -> QuarantinedSSTable? {
         guard let file = table.rangeState.corruptSSTables[generation] else { return nil }
-        return SetAsideFile(
-            path: file.path, table: table.id, name: table.title, shard: shard.index, generation: generation,
+        return QuarantinedSSTable(
+            path: file.path, table: table.id, name: table.displayName, shard: shard.index, generation: generation,
             reason: file.reason, isReadable: file.isReadable, lost: file.lost, tokens: file.entry.tokens,
             gainedSeconds: file.entry.gainedSeconds)
     }
@@ -184,7 +184,7 @@ final class CorruptionHandler: @unchecked Sendable {
         if let known = damaged.lost { return known }
         let lost: TokenRanges
         if let file = table.sstables.first(where: { $0.generation == generation }) {
-            lost = try await file.table.survey()
+            lost = try await file.table.findUnreadableTokens()
         } else {
             lost = try await recover(damaged, of: table)
         }
@@ -197,12 +197,12 @@ final class CorruptionHandler: @unchecked Sendable {
         table.rangeState.corruptSSTables[generation]?.lost = lost
         // Cached hashes would claim rows that cannot be read.
         for run in lost.runs { table.markChanged(run) }
-        tellOfDamage(generation, of: table)
+        reportCorruption(generation, of: table)
         return lost
     }
 
     /// Keeps a reappeared SSTable's tokens incomplete, because deleted rows may have been fetched in its absence.
-    private func keepTaint(of file: DamagedFile, in table: TableStore) async throws(StorageError) {
+    private func keepTaint(of file: CorruptSSTable, in table: TableStore) async throws(StorageError) {
         try await markIncomplete(
             TokenRanges([file.entry.tokens]), of: [table], isGained: false, reason: "its healing was interrupted")
     }
@@ -228,7 +228,7 @@ final class CorruptionHandler: @unchecked Sendable {
     /// Retries opening an SSTable, and serves whatever can be salvaged.
     ///
     /// - Returns: the tokens with lost data, which are all of the entry's tokens if nothing is salvaged.
-    private func recover(_ damaged: DamagedFile, of table: TableStore) async throws(StorageError) -> TokenRanges {
+    private func recover(_ damaged: CorruptSSTable, of table: TableStore) async throws(StorageError) -> TokenRanges {
         let (generation, all): (UInt64, TokenRanges) = (damaged.entry.generation, TokenRanges([damaged.entry.tokens]))
         var (file, lost): (LiveSSTable?, TokenRanges) = (nil, all)
         do throws(StorageError) {
@@ -275,6 +275,6 @@ final class CorruptionHandler: @unchecked Sendable {
     func examineAgain(_ table: TableStore) {
         let known: [UInt64] = table.rangeState.corruptSSTables.filter { $0.value.lost != nil }.map(\.key).sorted()
         for generation in known { table.rangeState.corruptSSTables[generation]?.lost = nil }
-        lookAgain(at: known, of: table)
+        scheduleExamination(at: known, of: table)
     }
 }

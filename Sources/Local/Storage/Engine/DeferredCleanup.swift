@@ -48,11 +48,11 @@ struct DeferredCleanup {
     private func replace(_ file: LiveSSTable, lost: TokenRanges) async throws(StorageError) {
         guard shard.isOpen else { throw .overloaded }
         let discarded: TokenRanges = file.entry.discarded
-        let unreadable: TokenRanges = lost.union(try await file.table.survey())
+        let unreadable: TokenRanges = lost.union(try await file.table.findUnreadableTokens())
         try await shard.backups.keepRecoverable([file], of: table, for: unreadable.isEmpty ? .cleanup : .corrupt)
         try await shard.directory.renewLossSalts(of: [table])
-        await table.mergeGate.enter()
-        defer { table.mergeGate.leave() }
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
         let rewrite: CutoffRewrite = CutoffRewrite(file: file, cutoffs: [], unreadable: discarded.union(unreadable))
         let copies: [LiveSSTable] = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
         // A truncation holds this gate while it reads the list of SSTables.
@@ -65,16 +65,16 @@ struct DeferredCleanup {
             throw .cancelled
         }
         let placeholders: [ShardManifest.File] = unreadable.runs.map {
-            ShardManifest.File(generation: shard.directory.takeGeneration(), byteCount: 0, tokens: $0)
+            ShardManifest.File(generation: shard.directory.allocateGeneration(), byteCount: 0, tokens: $0)
         }
         try await table.change([file.entry.tokens]) { () throws(StorageError) in
             try await shard.directory.editManifest {
                 $0.replace([file.generation], with: copies.map(\.entry) + placeholders, in: table.id)
             }
-            for entry in placeholders { shard.maintenance.corruption.setAside(entry, of: table, damaged.reason) }
+            for entry in placeholders { shard.maintenance.corruption.quarantine(entry, of: table, damaged.reason) }
             table.replaceSSTables(removing: [file.generation], adding: copies)
         }
-        shard.suspect(copies, of: table)
-        shard.maintenance.corruption.lookAgain(at: placeholders.map(\.generation), of: table)
+        shard.addCleanupCandidates(copies, of: table)
+        shard.maintenance.corruption.scheduleExamination(at: placeholders.map(\.generation), of: table)
     }
 }

@@ -34,7 +34,7 @@ struct ImportedFiles {
             try await disk.createDirectory(gathered.folder)
             for (index, path) in paths.enumerated() {
                 let place: String = try await gathered.linkable(path, as: gathered.folder + "/\(index).sst")
-                gathered.files.append(File(path: place, tokens: CopyName.tokens(of: path)))
+                gathered.files.append(File(path: place, tokens: SnapshotFileName.tokens(of: path)))
             }
         } catch {
             await gathered.remove()

@@ -14,7 +14,7 @@ struct LiveSSTable: Sendable {
     init(_ table: SSTable, entry: ShardManifest.File) {
         var entry: ShardManifest.File = entry
         // The statistics of a salvaged SSTable describe only what remains of it.
-        if table.flaw == nil, entry.deletions != .tainted {
+        if table.toleratedCorruption == nil, entry.deletions != .tainted {
             entry.deletions = DeletionSummary(table.statistics).merged(with: entry.deletions.measured)
         }
         self.table = table
@@ -89,10 +89,10 @@ struct LiveSSTable: Sendable {
     }
 
     /// Whether the SSTable may contain data for a read.
-    func canHold(_ command: ReadCommand, _ cache: BlockCache) -> Bool { absence(command, cache) == nil }
+    func canHold(_ command: ReadCommand, _ cache: BlockCache) -> Bool { skipReason(command, cache) == nil }
 
     /// Returns why a read can skip the SSTable, or nil if it may contain data for the read.
-    func absence(_ command: ReadCommand, _ cache: BlockCache) -> FileAbsence? {
+    func skipReason(_ command: ReadCommand, _ cache: BlockCache) -> SSTableSkipReason? {
         switch command.partitions {
         case .range:
             guard let tokens = table.tokens, command.partitions.intersects(tokens) else { return .otherTokens }
@@ -108,17 +108,17 @@ struct LiveSSTable: Sendable {
 }
 
 /// The reason that a read skips an SSTable.
-package enum FileAbsence: CaseIterable, Sendable {
+package enum SSTableSkipReason: CaseIterable, Sendable {
     case otherTokens, noPartition, otherRows
 }
 
 extension TableStore {
     /// Returns, for display, the names of the SSTables that the reads consult and of those that all of them skip.
-    package func files(for commands: [ReadCommand]) -> (read: [String], skipped: [FileAbsence: [String]]) {
-        var files: (read: [String], skipped: [FileAbsence: [String]]) = ([], [:])
+    package func files(for commands: [ReadCommand]) -> (read: [String], skipped: [SSTableSkipReason: [String]]) {
+        var files: (read: [String], skipped: [SSTableSkipReason: [String]]) = ([], [:])
         for file in sstables {
             let name: String = SSTableName.file(file.generation)
-            let absences: [FileAbsence] = commands.compactMap { file.absence($0, shard.cache) }
+            let absences: [SSTableSkipReason] = commands.compactMap { file.skipReason($0, shard.cache) }
             if absences.count == commands.count, let first = absences.first {
                 files.skipped[first, default: []].append(name)
             } else {

@@ -10,7 +10,7 @@ import Primitives
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class MemtableFlusher: @unchecked Sendable {
     /// The number of rows written between yields.
-    private static var rowsPerTurn: Int { 64 }
+    private static var rowsPerYield: Int { 64 }
     /// The delay before a failed flush is retried.
     private static var retryDelay: Duration { .seconds(1) }
     /// The maximum memory size and number of memtables that share one manifest edit.
@@ -109,7 +109,7 @@ final class MemtableFlusher: @unchecked Sendable {
                     memtable.file = try await writeFile(memtable, of: table)
                     if let file = memtable.file { await shard.backups.backUp([file], of: table) }
                 }
-                try await enter(batch)
+                try await commit(batch)
                 shard.budget.memtableWritten(
                     byteCount: byteCount, nanoseconds: shard.host.time.monotonicNanoseconds &- start)
             } catch {
@@ -117,15 +117,15 @@ final class MemtableFlusher: @unchecked Sendable {
             }
             flushGate.leave()
             flushEnded(last, failure)
-            for entry in batch { entry.memtable.tellWaiting(failure) }
+            for entry in batch { entry.memtable.resumeWaiters(failure) }
             // Later memtables are blocked by the same disk failure, so fail their waiters now.
-            if failure != nil { for entry in flushQueue { entry.memtable.tellWaiting(failure) } }
+            if failure != nil { for entry in flushQueue { entry.memtable.resumeWaiters(failure) } }
             if failure == nil { await checkSpace() }
-            if case .outOfSpace? = failure { await shard.backups.makeRoom() }
+            if case .outOfSpace? = failure { await shard.backups.reclaimDiskSpace() }
             if failure != nil, await !pauseBeforeRetry() { break }
         }
         isFlushing = false
-        for entry in flushQueue { entry.memtable.tellWaiting(flushFailure ?? .closed) }
+        for entry in flushQueue { entry.memtable.resumeWaiters(flushFailure ?? .closed) }
     }
 
     /// Reports low disk space if the memtables may not fit.
@@ -136,7 +136,7 @@ final class MemtableFlusher: @unchecked Sendable {
             let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
             guard free < shard.options.memtableByteCount else { return }
             shard.health.report(.spaceIsLow(path: shard.directory.folder, freeByteCount: free))
-            await shard.backups.makeRoom()
+            await shard.backups.reclaimDiskSpace()
         } catch {
             // The next flush will detect the disk problem.
         }
@@ -165,7 +165,7 @@ final class MemtableFlusher: @unchecked Sendable {
     }
 
     /// Records the flushed memtables in the manifest and makes their SSTables visible to reads.
-    private func enter(_ batch: [(table: TableStore, memtable: FrozenMemtable)]) async throws(StorageError) {
+    private func commit(_ batch: [(table: TableStore, memtable: FrozenMemtable)]) async throws(StorageError) {
         // Keep the SSTables if the edit fails, since it may have reached the disk. The retry repeats only the edit.
         try await shard.directory.editManifest { manifest in
             for (table, frozen) in batch {
@@ -174,7 +174,7 @@ final class MemtableFlusher: @unchecked Sendable {
         }
         for (table, frozen) in batch {
             table.replaceSSTables(removing: [], adding: frozen.file.map { [$0] } ?? [])
-            shard.suspect(frozen.file.map { [$0] } ?? [], of: table)
+            shard.addCleanupCandidates(frozen.file.map { [$0] } ?? [], of: table)
             // The affected hash tree leaves were marked while the SSTable was written.
             table.hashCache.advanceVersion()
             forget(frozen, of: table)
@@ -182,15 +182,15 @@ final class MemtableFlusher: @unchecked Sendable {
             shard.logFlushed(table.id, upTo: frozen.flushed)
         }
         for (table, _) in batch { shard.maintenance.scheduler.requestCompaction(table) }
-        shard.backpressure.watchPace()
-        shard.maintenance.scheduler.waitForQuiet()
+        shard.backpressure.checkCompactionBacklog()
+        shard.maintenance.scheduler.restartIdleTimer()
     }
 
     /// Releases a frozen memtable after it was flushed or truncated.
     func forget(_ frozen: FrozenMemtable, of table: TableStore) {
         table.frozen.removeAll { $0 === frozen }
         flushQueue.removeAll { $0.memtable === frozen }
-        shard.budget.memtableVanished(frozen.byteCount)
+        shard.budget.memtableReleased(frozen.byteCount)
     }
 
     /// Returns nil if the memtable held nothing to write.
@@ -199,7 +199,7 @@ final class MemtableFlusher: @unchecked Sendable {
     ) async throws(StorageError) -> LiveSSTable? {
         try await shard.directory.ensureManifest()
         let options = SSTableWriter.Options(
-            table: table.definition, form: shard.directory.fileForm, generation: shard.directory.takeGeneration(),
+            table: table.definition, form: shard.directory.sstableFormat, generation: shard.directory.allocateGeneration(),
             expectedPartitionCount: frozen.memtable.statistics.partitionCount, logPosition: frozen.flushed.value,
             createdSeconds: shard.host.time.wallSeconds)
         let writer: SSTableWriter = try await SSTableWriter.create(
@@ -232,7 +232,7 @@ final class MemtableFlusher: @unchecked Sendable {
             case .partition:
                 if isInPartition { writer.endPartition() }
                 isInPartition = true
-                table.hashCache.tree.forget(cursor.token)
+                table.hashCache.tree.invalidate(cursor.token)
                 writer.beginPartition(token: cursor.token, key: cursor.key, deletion: cursor.partitionDeletion)
                 if !cursor.staticRow.isEmpty { try writer.setStaticRow(cursor.staticRow) }
                 for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }
@@ -246,7 +246,7 @@ final class MemtableFlusher: @unchecked Sendable {
             }
             if writer.needsDrain { try await writer.drain() }
             turnRowCount += 1
-            if turnRowCount == MemtableFlusher.rowsPerTurn {
+            if turnRowCount == MemtableFlusher.rowsPerYield {
                 turnRowCount = 0
                 await Task.yield()
             }
@@ -257,9 +257,9 @@ final class MemtableFlusher: @unchecked Sendable {
     private func flushEnded(_ table: TableStore, _ failure: StorageError?) {
         flushFailure = failure
         if let failure {
-            shard.health.report(.flushFailed(table: table.title, failure))
+            shard.health.report(.flushFailed(table: table.displayName, failure))
         } else {
-            shard.health.refuse(.shard(shard.index), nil)
+            shard.health.setWriteRejection(.shard(shard.index), nil)
         }
     }
 
@@ -271,7 +271,7 @@ final class MemtableFlusher: @unchecked Sendable {
 
 extension FrozenMemtable {
     /// Resumes all tasks that are waiting for a flush attempt.
-    func tellWaiting(_ failure: StorageError?) {
+    func resumeWaiters(_ failure: StorageError?) {
         let told: [UnsafeContinuation<StorageError?, Never>] = waiting
         waiting.removeAll()
         for continuation in told { continuation.resume(returning: failure) }

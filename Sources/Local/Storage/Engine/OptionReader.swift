@@ -10,14 +10,14 @@ struct OptionReader {
         unread = options
     }
 
-    mutating func refuse(_ reason: String) {
+    mutating func reject(_ reason: String) {
         if problem == nil { problem = reason }
     }
 
     /// Returns the condition, and records the reason if it is false.
     @discardableResult
     mutating func require(_ condition: Bool, _ reason: @autoclosure () -> String) -> Bool {
-        if !condition { refuse(reason()) }
+        if !condition { reject(reason()) }
         return condition
     }
 

@@ -16,7 +16,7 @@ final class Recovery: @unchecked Sendable {
     private var inherited: [DirtyTable: LogPosition] = [:]
     private(set) var replayedCount = 0
     /// The number of records that were also rejected when they were first written.
-    private(set) var refusedCount = 0
+    private(set) var rejectedCount = 0
     /// No commit log record was written before this second.
     var logStartSeconds: Int64 = .min
 
@@ -49,7 +49,7 @@ final class Recovery: @unchecked Sendable {
                         files.append(opened)
                     } catch {
                         guard case .damaged = error else { throw error }
-                        shard.maintenance.corruption.setAside(file, of: store, error)
+                        shard.maintenance.corruption.quarantine(file, of: store, error)
                     }
                 }
                 store.replaceSSTables(removing: [], adding: files)
@@ -78,7 +78,7 @@ final class Recovery: @unchecked Sendable {
             token = head.token
         } catch {
             // The checksum matched, so these are the original bytes, which were also rejected when they were written.
-            refusedCount += 1
+            rejectedCount += 1
             return
         }
         if isFlushed(table, writer: writer, position) { return }
@@ -92,16 +92,16 @@ final class Recovery: @unchecked Sendable {
             try memtable.apply(mutation)
             replayedCount += 1
         } catch .decoding {
-            refusedCount += 1
+            rejectedCount += 1
         }
         shard.budget.memtableReplayed(memtable.byteCount - before)
     }
 
     /// Whether the memtables are large enough that `flush` is due.
-    var isFull: Bool { !isHeldUp && shards.contains { $0.budget.needsFlush } }
+    var isFull: Bool { !isOutOfSpace && shards.contains { $0.budget.needsFlush } }
 
     /// Whether a flush ran out of disk space. Replayed data then stays in memory, and the old commit log stays on disk.
-    private(set) var isHeldUp = false
+    private(set) var isOutOfSpace = false
 
     /// Flushes the replayed data, as far as disk space allows. No flushed positions are recorded. After another crash,
     /// the old commit log is replayed again into whichever shard then owns each record, which is idempotent.
@@ -119,10 +119,10 @@ final class Recovery: @unchecked Sendable {
                 failure = failure ?? error
             }
         }
-        isHeldUp = false
+        isOutOfSpace = false
         guard let failure else { return }
         if case .outOfSpace = failure {
-            isHeldUp = true
+            isOutOfSpace = true
             return
         }
         // Startup has failed, so prevent background retries.
@@ -134,10 +134,10 @@ final class Recovery: @unchecked Sendable {
     var tables: Set<UUID> { Set(shards.flatMap(\.tableIDs)) }
 
     /// Records that the commit log may have held more writes to these tables than were replayed.
-    func setAsideLog(of tables: Set<UUID>, _ damage: StorageError) async throws(StorageError) {
+    func recordCommitLogLoss(of tables: Set<UUID>, _ damage: StorageError) async throws(StorageError) {
         for shard in shards {
             let stores: [TableStore] = shard.tableIDs.filter { tables.contains($0) }.compactMap { shard.table($0) }
-            try await shard.maintenance.corruption.setAsideLog(of: stores, damage)
+            try await shard.maintenance.corruption.recordCommitLogLoss(of: stores, damage)
         }
     }
 

@@ -25,7 +25,7 @@ final class ShardDirectory: @unchecked Sendable {
     /// Whether the manifest may list discarded tokens, which requires format 7.
     var defersCleanup: Bool = false
     /// The format of newly written SSTables.
-    var fileForm: SSTableForm
+    var sstableFormat: SSTableFormat
     /// Compaction outputs whose manifest edit may or may not have reached the disk.
     private var strays: [UInt64] = []
     /// By path, the open SSTables that are no longer live but may still be read. A file can be open several times.
@@ -49,7 +49,7 @@ final class ShardDirectory: @unchecked Sendable {
             path: folder + "/manifest", magic: ShardManifest.magic, disk: host.disk, hasCopy: true)
         self.nextGeneration = manifest.nextGeneration
         self.writesRecords = options.writesRecords
-        self.fileForm = options.fileForm
+        self.sstableFormat = options.fileForm
     }
 
     // MARK: Manifest
@@ -89,7 +89,7 @@ final class ShardDirectory: @unchecked Sendable {
     }
 
     /// Allocates the generation of the next SSTable.
-    func takeGeneration() -> UInt64 {
+    func allocateGeneration() -> UInt64 {
         nextGeneration += 1
         return nextGeneration - 1
     }

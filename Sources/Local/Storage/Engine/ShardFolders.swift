@@ -52,14 +52,14 @@ struct ShardFolders {
             manifests.append(try await openFolder(of: shard, in: layout))
         }
         if layout.shardCount != shardCount {
-            (layout, manifests) = try await reslice(layout, manifests, shardCount: shardCount)
+            (layout, manifests) = try await reshard(layout, manifests, shardCount: shardCount)
             try await removeOtherLayouts(than: layout)
         }
         return (layout, manifests)
     }
 
     private func readLayout() async throws(StorageError) -> ShardLayout? {
-        guard let bytes = try await layoutFile.read({ health.report(.copyTaken($0)) }) else { return nil }
+        guard let bytes = try await layoutFile.read({ health.report(.restoredFromCopy($0)) }) else { return nil }
         do throws(DecodingError) {
             return try ShardLayout(decoding: bytes)
         } catch {
@@ -70,7 +70,7 @@ struct ShardFolders {
     private func makeFirstLayout(_ shardCount: Int) async throws(StorageError) -> ShardLayout {
         for name in try await layoutFolders() {
             let folder: String = dataDirectory + "/" + name
-            if try await holdsTables(folder) {
+            if try await containsSSTables(folder) {
                 throw .damaged(
                     file: layoutFile.path, offset: 0, reason: "it is missing, and there are SSTables below \(folder)")
             }
@@ -111,7 +111,7 @@ struct ShardFolders {
             throw StorageError(error)
         }
         guard let manifest = try await readManifest(folder) else {
-            if try await holdsTables(folder) {
+            if try await containsSSTables(folder) {
                 throw .damaged(
                     file: folder + "/manifest", offset: 0, reason: "it is missing, and there are SSTables beside it")
             }
@@ -120,7 +120,7 @@ struct ShardFolders {
         }
         var listed: Set<UInt64> = []
         for table in manifest.tables { listed.formUnion(table.files.map(\.generation)) }
-        var kept: [String] = ["manifest", "manifest" + ManifestFile.copyEnding, PatrolRound.fileName]
+        var kept: [String] = ["manifest", "manifest" + ManifestFile.copySuffix, ScrubCycle.fileName]
         if let hashes = manifest.hashSave { kept.append(HashTreeFile.name(hashes.number)) }
         do throws(DiskError) {
             for name in try await disk.list(folder) where !kept.contains(name) {
@@ -154,7 +154,7 @@ struct ShardFolders {
 
     /// Returns nil if the shard has never had an SSTable. The manifest is created before the first one.
     private func readManifest(_ folder: String) async throws(StorageError) -> ShardManifest? {
-        guard let bytes = try await manifestFile(folder).read({ health.report(.copyTaken($0)) }) else { return nil }
+        guard let bytes = try await manifestFile(folder).read({ health.report(.restoredFromCopy($0)) }) else { return nil }
         do throws(DecodingError) {
             return try ShardManifest(decoding: bytes)
         } catch {
@@ -168,7 +168,7 @@ struct ShardFolders {
     ///
     /// An SSTable is linked into every shard that owns some of its tokens, and each shard sees only its own. Replacing
     /// the layout file is the commit point, so a crash before or after it is harmless.
-    private func reslice(
+    private func reshard(
         _ old: ShardLayout, _ manifests: [ShardManifest], shardCount: Int
     ) async throws(StorageError) -> (layout: ShardLayout, manifests: [ShardManifest]) {
         let layout = ShardLayout(
@@ -261,7 +261,7 @@ struct ShardFolders {
     }
 
     /// Whether a directory or one of its subdirectories contains a finished SSTable.
-    private func holdsTables(_ path: String) async throws(StorageError) -> Bool {
+    private func containsSSTables(_ path: String) async throws(StorageError) -> Bool {
         do throws(DiskError) {
             for name in try await disk.list(path) {
                 if SSTableName.generation(of: name) != nil { return true }

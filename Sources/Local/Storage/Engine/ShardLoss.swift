@@ -22,8 +22,8 @@ struct ShardLoss {
         let emptied: [TableDefinition] = tables.filter(wasEmptiedSinceLastStart)
         let end: LogPosition = emptied.isEmpty ? .start : try await endOfLog()
         for table in emptied { marked.add([], to: table.id, flushed: end) }
-        // An entry without a file keeps a table incomplete until it is healed (`CorruptionHandler.setAsideLog`).
-        for table in tables where logLoss(table.id) != .bearable {
+        // An entry without a file keeps a table incomplete until it is healed (`CorruptionHandler.recordCommitLogLoss`).
+        for table in tables where logLoss(table.id) != .tolerable {
             let placeholder = ShardManifest.File(generation: marked.nextGeneration, byteCount: 0, tokens: tokens)
             marked.nextGeneration += 1
             marked.change(table.id) { $0.files.append(placeholder) }
@@ -45,7 +45,7 @@ struct ShardLoss {
         for file in entry.files where file.byteCount > 0 {
             do throws(StorageError) {
                 let opened = try await LiveSSTable.open(file, folder: folder, disk: host.disk, of: table.id)
-                copies.append((opened.table.path, CopyName.of(opened, shard: manifest.shard)))
+                copies.append((opened.table.path, SnapshotFileName.of(opened, shard: manifest.shard)))
                 newestSeconds = max(newestSeconds, opened.table.statistics.createdSeconds, file.firstWriteSeconds)
                 await opened.table.close()
             } catch {

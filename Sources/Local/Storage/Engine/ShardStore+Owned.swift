@@ -15,7 +15,7 @@ extension ShardStore {
         // Set before the first suspension, so that the last of two overlapping calls wins.
         table.rangeState.owned = ranges
         table.hasDroppedForeignRows = false
-        suspectFiles(of: table)
+        resetCleanupCandidates(of: table)
         await maintenance.scheduler.stopCompaction(of: table)
         // Compactions may have removed data outside the old ranges, and will remove data outside the new ones.
         for tokens in [before, ranges].compactMap({ $0?.missing(in: .minimum ... .maximum) }).joined() {
@@ -29,13 +29,13 @@ extension ShardStore {
     }
 
     /// Marks every SSTable that may contain unowned tokens as a cleanup candidate.
-    func suspectFiles(of table: TableStore) {
+    func resetCleanupCandidates(of table: TableStore) {
         table.rangeState.cleanupCandidates = []
-        suspect(table.sstables, of: table)
+        addCleanupCandidates(table.sstables, of: table)
     }
 
     /// Marks those of `files` that may contain unowned tokens as cleanup candidates.
-    func suspect(_ files: [LiveSSTable], of table: TableStore) {
+    func addCleanupCandidates(_ files: [LiveSSTable], of table: TableStore) {
         guard let owned = table.rangeState.owned else { return }
         let mixed: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
         table.rangeState.cleanupCandidates.formUnion(mixed.map(\.generation))
@@ -54,8 +54,8 @@ extension ShardStore {
         }
         // If there is nothing to remove, do not wait for compactions.
         if try await mixed(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
-        await table.mergeGate.enter()
-        defer { table.mergeGate.leave() }
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
         // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
         let generations: [UInt64] = try await mixed(table.sstables, owned).map(\.generation)
         for generation in generations {

@@ -32,7 +32,7 @@ extension ShardStore {
                 }
                 for memtable in doomed {
                     maintenance.flusher.forget(memtable, of: table)
-                    memtable.tellWaiting(nil)
+                    memtable.resumeWaiters(nil)
                 }
                 table.replaceSSTables(removing: files.map(\.generation) + lost, adding: [])
             }

@@ -94,7 +94,7 @@ public final class ShardStore: @unchecked Sendable {
         self.tokens = ShardSlices(count: shardCount).tokens(of: index)
         self.cache = BlockCache(byteLimit: options.blockCacheByteCount / shardCount)
         self.budget = WriteBudget(
-            MemoryPace(
+            MemtableBackpressure(
                 limitByteCount: max(1 << 20, options.memtableByteCount / shardCount),
                 flushThreshold: options.flushThreshold))
         self.directory = ShardDirectory(
@@ -165,7 +165,7 @@ public final class ShardStore: @unchecked Sendable {
 
     /// Prefetches for a partition that will be written or read a few requests later. Hot.
     public func expect(_ token: Token, in id: UUID) {
-        table(id)?.memtable?.expect(token)
+        table(id)?.memtable?.prefetch(token)
     }
 
     // MARK: Writes
@@ -202,7 +202,7 @@ public final class ShardStore: @unchecked Sendable {
         if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }
         do throws(DecodingError) {
             for (mutation, table) in writes {
-                table.memtable?.expect(mutation: mutation.span.bytes)
+                table.memtable?.prefetch(mutation: mutation.span.bytes)
                 try MutationReader.validate(mutation.span.bytes)
             }
         } catch { throw .decoding(error) }
@@ -229,26 +229,26 @@ public final class ShardStore: @unchecked Sendable {
     package func attempt<Value, Failure>(
         hasTurn: Bool, _ write: () throws(Failure) -> Value
     ) throws(Failure) -> Value {
-        budget.hasTurn = hasTurn
-        defer { budget.hasTurn = false }
+        budget.isAdmitted = hasTurn
+        defer { budget.isAdmitted = false }
         return try write()
     }
 
     /// Admission control while writes are limited. If flushes are failing, the write is rejected with the flush error.
     @inline(never)
     private func admit(_ byteCount: Int) throws(StorageError) {
-        if budget.takenByteCount >= budget.memory.calmByteCount {
+        if budget.usedByteCount >= budget.memory.throttleByteCount {
             // A flush in progress will free memory, so more small SSTables would not help.
-            if maintenance.flusher.flushQueue.isEmpty || budget.takenByteCount >= budget.memory.limitByteCount {
+            if maintenance.flusher.flushQueue.isEmpty || budget.usedByteCount >= budget.memory.limitByteCount {
                 flushLargest()
             }
             if let flushFailure = maintenance.flusher.flushFailure {
-                health.refuse(.shard(index), flushFailure)
+                health.setWriteRejection(.shard(index), flushFailure)
                 throw flushFailure
             }
-            if budget.takenByteCount >= budget.memory.limitByteCount { throw .overloaded }
+            if budget.usedByteCount >= budget.memory.limitByteCount { throw .overloaded }
         }
-        guard !budget.hasTurn, let bytesPerSecond = budget.bytesPerSecond else { return }
+        guard !budget.isAdmitted, let bytesPerSecond = budget.bytesPerSecond else { return }
         guard backpressure.admits(byteCount, bytesPerSecond: bytesPerSecond) else { throw .overloaded }
     }
 
@@ -264,7 +264,7 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     private func record(_ mutation: RawSpan, in table: TableStore, _ weight: UInt64, since start: UInt64) {
-        sampler?.noteWrite(table.id, mutation)
+        sampler?.recordWrite(table.id, mutation)
         if weight != 0 { table.meters.writeNanoseconds.record(host.time.monotonicNanoseconds &- start, times: weight) }
         if let memtable = table.memtable { table.dead.noteDeletions(memtable.statistics.tombstoneCount) }
     }
@@ -273,7 +273,7 @@ public final class ShardStore: @unchecked Sendable {
     private func put(_ mutation: RawSpan, into table: TableStore) throws(StorageError) -> LogPosition {
         let memtable: Memtable = table.memtable ?? table.makeMemtable()
         let before: Int = memtable.byteCount
-        memtable.expect(mutation: mutation)
+        memtable.prefetch(mutation: mutation)
         let position: LogPosition = table.isLogged ? try log.append(mutation) : .start
         try store(mutation, at: position, in: memtable, of: table)
         let grown: Int = memtable.byteCount &- before
@@ -324,16 +324,16 @@ public final class ShardStore: @unchecked Sendable {
     func addTable(_ table: TableStore) {
         lastTableID = nil
         if tables.updateValue(table, forKey: table.id) != nil { return }
-        tableIDs.insert(table.id, at: place(of: table.id))
+        tableIDs.insert(table.id, at: insertionIndex(of: table.id))
     }
 
     func removeTable(_ id: UUID) {
         (lastTableID, lastTable) = (nil, nil)
-        if tables.removeValue(forKey: id) != nil { tableIDs.remove(at: place(of: id)) }
+        if tables.removeValue(forKey: id) != nil { tableIDs.remove(at: insertionIndex(of: id)) }
     }
 
     /// Returns the index or insertion point of an ID in `tableIDs`.
-    private func place(of id: UUID) -> Int {
+    private func insertionIndex(of id: UUID) -> Int {
         var range: Range<Int> = 0..<tableIDs.count
         while !range.isEmpty {
             let middle: Int = range.lowerBound + range.count / 2

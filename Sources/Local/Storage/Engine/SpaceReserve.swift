@@ -5,7 +5,7 @@ package import Environment
 package struct SpaceReserve: Sendable {
     private static let byteCount: Int = 8 << 20
     /// The disk counts as full below this much free space.
-    private static let leastByteCount: Int = 4 << 20
+    private static let minimumFreeByteCount: Int = 4 << 20
     /// The reserve is created only above this much free space.
     private static let plentyByteCount: Int = 256 << 20
 
@@ -22,7 +22,7 @@ package struct SpaceReserve: Sendable {
     package func release() async {
         do throws(DiskError) {
             guard try await disk.kind(of: path) != nil else { return }
-            if try await disk.freeByteCount(directory) < SpaceReserve.leastByteCount { try await disk.remove(path) }
+            if try await disk.freeByteCount(directory) < SpaceReserve.minimumFreeByteCount { try await disk.remove(path) }
         } catch {
             // The operation that needs the space will report the error.
         }

@@ -17,7 +17,7 @@ extension StorageEngine {
         let parts: [[UUID: Int]] = try await fromEachShard("count compactions") { (shard: ShardStore) in
             var counts: [UUID: Int] = [:]
             for table in shard.maintenance.scheduler.compactionQueue {
-                counts[table.id, default: 0] += table.backlog.mergeCount
+                counts[table.id, default: 0] += table.backlog.compactionCount
             }
             return counts
         }
@@ -90,7 +90,7 @@ extension StorageEngine {
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)
             let wanted: [UInt64] = table.sstables.filter { file in
-                !onlyOld || file.table.isOlder(than: shard.directory.fileForm)
+                !onlyOld || file.table.isOlder(than: shard.directory.sstableFormat)
             }.map(\.generation)
             for generation in wanted {
                 try await shard.maintenance.compactor.compact(table, kind) { $0.filter { $0.generation == generation } }
@@ -101,9 +101,9 @@ extension StorageEngine {
     }
 
     /// Sets the format of newly written SSTables.
-    package func setFileForm(_ form: SSTableForm) async throws(StorageError) {
+    package func setSSTableFormat(_ form: SSTableFormat) async throws(StorageError) {
         try await onEachShard("change the form of files") { (shard) throws(StorageError) in
-            shard.directory.fileForm = form
+            shard.directory.sstableFormat = form
         }
     }
 
@@ -133,7 +133,7 @@ extension StorageEngine {
                     )
                 } catch {
                     if case .damaged = error, let table = shard.table(id) {
-                        shard.maintenance.corruption.damageFound(in: file.generation, of: table, error)
+                        shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
                     }
                     outcomes.append(error)
                 }
@@ -150,7 +150,7 @@ extension StorageEngine {
     }
 
     /// Enables or disables automatic compaction for tables.
-    package func setCompactedByItself(_ isWanted: Bool, tables: [UUID]) async throws(StorageError) {
+    package func setAutoCompactionEnabled(_ isWanted: Bool, tables: [UUID]) async throws(StorageError) {
         try await onEachShard("switch compaction") { (shard) throws(StorageError) in
             for id in tables {
                 guard let table = shard.table(id) else { continue }
@@ -161,7 +161,7 @@ extension StorageEngine {
     }
 
     /// Returns those of `tables` that have automatic compaction enabled.
-    package func compactedByThemselves(_ tables: [UUID]) async throws(StorageError) -> [UUID] {
+    package func tablesWithAutoCompaction(_ tables: [UUID]) async throws(StorageError) -> [UUID] {
         let shard: ShardStore = shards[0]
         return try await LoopCall("look at compaction", on: shard.loop, of: host) {
             tables.filter { shard.table($0)?.compaction.isAutoCompactionEnabled ?? false }
@@ -173,7 +173,7 @@ extension StorageEngine {
         _ hear: @escaping @Sendable (CompactionRecord) -> Void
     ) async throws(StorageError) {
         try await onEachShard("watch compactions") { (shard) throws(StorageError) in
-            shard.maintenance.compactor.whenCompacted = hear
+            shard.maintenance.compactor.onCompacted = hear
         }
     }
 
@@ -200,7 +200,7 @@ extension StorageEngine {
     ) async throws(StorageError) -> TableIngest.Outcome {
         let ingest: TableIngest? = try await TableIngest.begin(id, in: self, origin: .import)
         for path in paths { try await check(path, of: id, verifies) }
-        guard let ingest else { return .gone }
+        guard let ingest else { return .dropped }
         let name = "\(id)-\(host.time.monotonicNanoseconds)"
         let files: ImportedFiles = try await .gather(paths, for: name, in: options.dataDirectory, on: host.disk)
         do throws(StorageError) {
@@ -262,7 +262,7 @@ extension StorageEngine {
     /// Returns the statistics and metrics of tables, in the order of `ids`, visiting each shard once.
     ///
     /// - Parameter withPartitions: whether to include the partition size statistics.
-    package func figures(
+    package func tableMetrics(
         of ids: [UUID], withPartitions: Bool = true
     ) async throws(StorageError) -> (statistics: [TableStatistics], meters: [TableMeters]) {
         typealias Figures = (statistics: [TableStatistics], meters: [TableMeters])
@@ -288,7 +288,7 @@ extension StorageEngine {
     }
 
     /// Returns the first and last tokens of the tables' SSTables, ascending.
-    package func edgeTokens(of ids: [UUID]) async throws(StorageError) -> [Int64] {
+    package func boundaryTokens(of ids: [UUID]) async throws(StorageError) -> [Int64] {
         let parts: [[Int64]] = try await fromEachShard("sample tokens") { (shard: ShardStore) in
             ids.flatMap { shard.table($0)?.sstables ?? [] }.compactMap(\.table.tokens).flatMap {
                 [$0.lowerBound.value, $0.upperBound.value]
@@ -327,7 +327,7 @@ extension StorageEngine {
                 compactionQueueCount: shard.maintenance.scheduler.compactionQueue.count,
                 compactionBacklog: shard.maintenance.scheduler.backlog,
                 waitingWrites: shard.backpressure.waitingCount,
-                areWritesSlowed: shard.budget.pace.bytesPerSecond != nil,
+                areWritesThrottled: shard.budget.compactionBackpressure.bytesPerSecond != nil,
                 activeByteCount: shard.budget.activeByteCount,
                 frozenByteCount: shard.budget.frozenByteCount, cacheByteLimit: shard.cache.byteLimit,
                 cacheByteCount: shard.cache.byteCount, cacheEntryCount: shard.cache.count,
@@ -371,11 +371,11 @@ package struct ShardWork: Sendable {
     package let compactionCount: Int
     package let compactionQueueCount: Int
     /// The pending compactions of the queued tables.
-    package let compactionBacklog: MergeBacklog
+    package let compactionBacklog: CompactionBacklog
     /// The number of writes in the backpressure queue.
     package let waitingWrites: Int
     /// Whether writes are throttled because compaction is behind.
-    package let areWritesSlowed: Bool
+    package let areWritesThrottled: Bool
     /// The memory of active memtables, and of memtables that are being flushed.
     package let activeByteCount: Int
     package let frozenByteCount: Int
@@ -386,8 +386,8 @@ package struct ShardWork: Sendable {
 }
 
 /// Pending compactions, with their SSTable count and size.
-package struct MergeBacklog: Sendable {
-    package var mergeCount = 0
+package struct CompactionBacklog: Sendable {
+    package var compactionCount = 0
     package var fileCount = 0
     package var byteCount = 0
 }

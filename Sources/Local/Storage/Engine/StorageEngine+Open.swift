@@ -69,7 +69,7 @@ extension StorageEngine {
         for shard in shards { await shard.maintenance.hashSaver.loadHashes() }
         let (log, notes, wasInterrupted) = try await replay(options, host, recovery, logLoss, health)
         for shard in shards {
-            shard.keepsReplayed = recovery.isHeldUp
+            shard.keepsReplayed = recovery.isOutOfSpace
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
@@ -77,7 +77,7 @@ extension StorageEngine {
             health: health, origin: origin,
             layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
-            try await engine.begin(tables, isHeldUp: recovery.isHeldUp)
+            try await engine.begin(tables, isHeldUp: recovery.isOutOfSpace)
         } catch {
             await engine.close()
             throw error
@@ -164,14 +164,14 @@ extension StorageEngine {
             }
             if recovery.isFull { try await recovery.flush() }
         }
-        if let damage = outcome.damages.first {
+        if let damage = outcome.corruptions.first {
             let isRecoverable: Bool = outcome.absence == nil && !recovery.tables.contains { logLoss($0) == .final }
             guard isRecoverable || options.commitFailurePolicy == .ignore else { throw damage }
-            try await recovery.setAsideLog(of: recovery.tables.filter { logLoss($0) == .mended }, damage)
+            try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, damage)
             if isRecoverable { notes.append("the data lost from the commit log will be restored from other replicas") }
         }
         // In periodic mode, a power failure can lose acknowledged writes that other replicas already have.
-        if !outcome.damages.isEmpty || (known != nil && logOptions.isPeriodic) {
+        if !outcome.corruptions.isEmpty || (known != nil && logOptions.isPeriodic) {
             for shard in recovery.shards {
                 try await shard.directory.renewLossSalts(of: shard.tableIDs.compactMap { shard.table($0) })
             }
@@ -188,10 +188,10 @@ extension StorageEngine {
                 }
             }
         }
-        if !recovery.isHeldUp { try await log.discardReplayed() }
-        notes += outcome.remarks + outcome.damages.map { "skipped in the commit log: \($0)" }
-        if recovery.refusedCount > 0 {
-            notes.append("\(recovery.refusedCount) records of the commit log were refused when they were written")
+        if !recovery.isOutOfSpace { try await log.discardReplayed() }
+        notes += outcome.remarks + outcome.corruptions.map { "skipped in the commit log: \($0)" }
+        if recovery.rejectedCount > 0 {
+            notes.append("\(recovery.rejectedCount) records of the commit log were refused when they were written")
         }
         return (log, notes, known != nil)
     }
@@ -226,17 +226,17 @@ extension StorageEngine {
             for table in tables where shard.table(table.id) == nil {
                 try await shard.create(table, isLogged: true)
             }
-            shard.maintenance.corruption.patrol = FilePatrol(shard, windowSeconds: shard.options.verifyWindowSeconds)
-            shard.maintenance.corruption.patrol?.begin()
+            shard.maintenance.corruption.scrubber = BackgroundScrubber(shard, windowSeconds: shard.options.verifyWindowSeconds)
+            shard.maintenance.corruption.scrubber?.restart()
             try await shard.maintenance.indexBuilder.openIndexFiles()
             for id in shard.tableIDs {
                 guard let table = shard.table(id) else { continue }
                 shard.maintenance.scheduler.requestCompaction(table)
-                shard.maintenance.corruption.lookAgain(
+                shard.maintenance.corruption.scheduleExamination(
                     at: table.rangeState.lostFiles.map(\.entry.generation), of: table)
                 shard.maintenance.corruption.resumeInterruptedHealing(of: table)
             }
-            shard.maintenance.scheduler.waitForQuiet()
+            shard.maintenance.scheduler.restartIdleTimer()
         }
     }
 }

@@ -5,7 +5,7 @@ package import Primitives
 /// Snapshots: hard links to a table's SSTables, which are instant to create and are kept until removed.
 ///
 ///     snapshots/<name>/<keyspace>.<table>-<id>/     in the data directory
-///         <shard>-<generation>.sst …                the SSTables (`CopyName`)
+///         <shard>-<generation>.sst …                the SSTables (`SnapshotFileName`)
 ///         manifest.json                             their names, the creation time, the expiration time
 ///         schema.cql                                the statement that recreates the table
 extension StorageEngine {
@@ -68,7 +68,7 @@ extension StorageEngine {
         let live: Set<String> = Set(
             try await fromEachShard("list files") { (shard: ShardStore) in
                 shard.tableIDs.flatMap { id in
-                    shard.table(id)?.sstables.map { CopyName.of($0, shard: shard.index) } ?? []
+                    shard.table(id)?.sstables.map { SnapshotFileName.of($0, shard: shard.index) } ?? []
                 }
             }.flatMap { $0 })
         var found: [Snapshot] = []
@@ -78,7 +78,7 @@ extension StorageEngine {
                 let folder = "\(snapshotsFolder)/\(name)/\(entry)"
                 var snapshot = Snapshot(
                     name: name, keyspace: parts.keyspace, table: parts.table, tableID: parts.id,
-                    createdMilliseconds: 0, expiresMilliseconds: nil, byteCount: 0, ownByteCount: 0, folder: folder)
+                    createdMilliseconds: 0, expiresMilliseconds: nil, byteCount: 0, exclusiveByteCount: 0, folder: folder)
                 try await measure(&snapshot, live)
                 found.append(snapshot)
             }
@@ -128,7 +128,7 @@ extension StorageEngine {
             do throws(DiskError) {
                 guard case .file(let byteCount)? = try await host.disk.kind(of: path) else { continue }
                 snapshot.byteCount += byteCount
-                if !live.contains(name) { snapshot.ownByteCount += byteCount }
+                if !live.contains(name) { snapshot.exclusiveByteCount += byteCount }
             } catch {
                 throw StorageError(error)
             }
@@ -165,11 +165,11 @@ extension StorageEngine {
         } catch {
             throw StorageError(error)
         }
-        let pace: Int = snapshotPace / shards.count
+        let pace: Int = snapshotThrottle / shards.count
         try await onEachShard("snapshot a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
             try await shard.backups.linkFiles(
-                of: table, into: directory, pace: self.snapshotPace == 0 ? nil : max(1, pace))
+                of: table, into: directory, pace: self.snapshotThrottle == 0 ? nil : max(1, pace))
         }
         let now: Int64 = host.time.wallMicroseconds / 1_000
         let manifest = SnapshotManifest(

@@ -17,7 +17,7 @@ public final class StorageEngine: Sendable {
     let host: Host
     let commitLog: CommitLog
     /// Messages about the commit log from startup, to be logged for the operator.
-    package let openingNotes: [String]
+    package let startupMessages: [String]
     /// The engine's health, readable at any time from any thread.
     package let health: StorageHealth
     /// Tables whose final snapshot has been taken but whose drop has not finished.
@@ -45,7 +45,7 @@ public final class StorageEngine: Sendable {
         self.options = options
         self.host = host
         self.commitLog = commitLog
-        self.openingNotes = openingNotes
+        self.startupMessages = openingNotes
         self.health = health
     }
 
@@ -180,11 +180,11 @@ public final class StorageEngine: Sendable {
     }
 
     /// Limits the number of snapshot links created per second (`nodetool setsnapshotthrottle`); 0 for no limit.
-    package func setSnapshotPace(linksPerSecond: Int) {
+    package func setSnapshotThrottle(linksPerSecond: Int) {
         self.linksPerSecond.store(max(0, linksPerSecond), ordering: .relaxed)
     }
 
-    var snapshotPace: Int { linksPerSecond.load(ordering: .relaxed) }
+    var snapshotThrottle: Int { linksPerSecond.load(ordering: .relaxed) }
 
     /// Sets whether flushed SSTables are also linked into the `backups` directory (`nodetool enablebackup`).
     package func setBackups(_ isWanted: Bool) async throws(StorageError) {
@@ -207,7 +207,7 @@ public final class StorageEngine: Sendable {
     package func close() async {
         for shard in shards {
             let call = LoopCall<Void>("close a shard", on: shard.loop, of: host) { () throws(StorageError) in
-                await shard.maintenance.corruption.patrol?.stop()
+                await shard.maintenance.corruption.scrubber?.stop()
                 await shard.close()
             }
             do throws(StorageError) {
@@ -218,7 +218,7 @@ public final class StorageEngine: Sendable {
         }
         do throws(StorageError) {
             try await commitLog.close()
-            if commitLog.isAllInFiles {
+            if commitLog.isFullyFlushed {
                 try await LogLocationFile(in: options.dataDirectory, disk: host.disk).remove()
             }
         } catch {

@@ -7,7 +7,7 @@ package enum StorageEvent: Sendable, Equatable {
     /// A flush failed. It is retried until it succeeds.
     case flushFailed(table: String, StorageError)
     /// A compaction failed or lacked disk space. Its inputs are unchanged.
-    case mergeFailed(table: String, StorageError)
+    case compactionFailed(table: String, StorageError)
     /// An index file could not be built. Searches scan the SSTable instead, and the build is retried.
     case indexFailed(table: String, index: String, StorageError)
     /// This node cannot create the analyzers of a full-text index.
@@ -17,28 +17,28 @@ package enum StorageEvent: Sendable, Equatable {
     /// A commit log write or sync failed. If the failure is final, writes are rejected until the next start.
     case logFailed(StorageError, isFinal: Bool)
     /// An SSTable is corrupt or missing. It is excluded from compaction, and reads of its unreadable parts fail.
-    case fileSetAside(SetAsideFile)
+    case sstableQuarantined(QuarantinedSSTable)
     /// The unreadable tokens of a quarantined SSTable have been determined.
-    case tokensLost(SetAsideFile)
+    case tokensLost(QuarantinedSSTable)
     /// A corrupt SSTable was rewritten without data loss.
-    case fileRenewed(SetAsideFile)
+    case sstableRewritten(QuarantinedSSTable)
     /// The background scrubber failed and will retry.
-    case patrolFailed(shard: Int, StorageError)
+    case scrubberFailed(shard: Int, StorageError)
     /// A file required for startup was corrupt and has been replaced with its backup copy.
-    case copyTaken(StorageError)
+    case restoredFromCopy(StorageError)
     /// A quarantined SSTable has been replaced or removed.
-    case damageResolved
+    case corruptionResolved
     /// Snapshots from cleanup or self-healing were removed early because disk space is low.
-    case snapshotsGaveWay([String])
+    case snapshotsEvicted([String])
     case spaceIsLow(path: String, freeByteCount: Int)
     /// Writes are rejected from now on, for the given reason.
-    case writesRefused(StorageError)
+    case writesRejected(StorageError)
     /// Writes are accepted again.
-    case writesTaken
+    case writesAccepted
     /// A shard throttles writes because compaction is behind: `fileCount` SSTables awaiting compaction overlap.
-    case writesSlowed(shard: Int, fileCount: Int)
+    case writesThrottled(shard: Int, fileCount: Int)
     /// The shard no longer throttles writes.
-    case writesAtFullSpeed(shard: Int)
+    case writesUnthrottled(shard: Int)
 
     package enum Kind: String, Sendable, CaseIterable {
         case flush, merge, index, backup, log, damage, space, refusal, slowdown, patrol
@@ -48,16 +48,16 @@ package enum StorageEvent: Sendable, Equatable {
     package var kind: Kind? {
         switch self {
         case .flushFailed: .flush
-        case .mergeFailed: .merge
+        case .compactionFailed: .merge
         case .indexFailed, .analyzerUnusable: .index
         case .backupFailed: .backup
         case .logFailed: .log
-        case .fileSetAside, .copyTaken: .damage
+        case .sstableQuarantined, .restoredFromCopy: .damage
         case .spaceIsLow: .space
-        case .writesRefused: .refusal
-        case .writesSlowed: .slowdown
-        case .patrolFailed: .patrol
-        case .writesTaken, .writesAtFullSpeed, .tokensLost, .fileRenewed, .damageResolved, .snapshotsGaveWay: nil
+        case .writesRejected: .refusal
+        case .writesThrottled: .slowdown
+        case .scrubberFailed: .patrol
+        case .writesAccepted, .writesUnthrottled, .tokensLost, .sstableRewritten, .corruptionResolved, .snapshotsEvicted: nil
         }
     }
 }
@@ -74,26 +74,26 @@ package final class StorageHealth: Sendable {
         var counts: [StorageEvent.Kind: Int] = [:]
         /// In order of occurrence.
         var refusals: [(part: Part, reason: StorageError)] = []
-        var setAside: [SetAsideFile] = []
-        var mendedCount = 0
+        var quarantined: [QuarantinedSSTable] = []
+        var healedCount = 0
     }
 
     private let state = Mutex(State())
-    private let hear: @Sendable (StorageEvent) -> Void
+    private let onEvent: @Sendable (StorageEvent) -> Void
 
     /// - Parameter hear: called on any thread, with no lock held. It must return quickly.
     package init(_ hear: @escaping @Sendable (StorageEvent) -> Void = { _ in }) {
-        self.hear = hear
+        self.onEvent = hear
     }
 
     /// The reason that writes are currently rejected, or nil while they are accepted.
-    package var refusal: StorageError? { state.withLock { $0.refusals.first?.reason } }
+    package var writeRejection: StorageError? { state.withLock { $0.refusals.first?.reason } }
 
     /// Returns the number of events of a kind since startup.
     package func count(of kind: StorageEvent.Kind) -> Int { state.withLock { $0.counts[kind] ?? 0 } }
 
     /// The currently quarantined SSTables.
-    package var setAside: [SetAsideFile] { state.withLock { $0.setAside } }
+    package var setAside: [QuarantinedSSTable] { state.withLock { $0.quarantined } }
 
     /// Returns the tokens of a table for which this node has lost data.
     package func incompleteRanges(of table: UUID) -> TokenRanges {
@@ -106,56 +106,56 @@ package final class StorageHealth: Sendable {
     }
 
     /// The number of corrupt SSTables that were healed or rewritten since startup.
-    package var mendedCount: Int { state.withLock { $0.mendedCount } }
+    package var healedCount: Int { state.withLock { $0.healedCount } }
 
-    func noteMended() {
-        state.withLock { $0.mendedCount += 1 }
+    func recordHealed() {
+        state.withLock { $0.healedCount += 1 }
     }
 
     /// Records a corrupt SSTable, replacing any earlier record of it.
-    func setAside(_ file: SetAsideFile) {
+    func quarantine(_ file: QuarantinedSSTable) {
         let isNew: Bool = state.withLock { state in
-            let count: Int = state.setAside.count
-            state.setAside.removeAll { $0.path == file.path }
-            state.setAside.append(file)
-            return state.setAside.count > count
+            let count: Int = state.quarantined.count
+            state.quarantined.removeAll { $0.path == file.path }
+            state.quarantined.append(file)
+            return state.quarantined.count > count
         }
-        if isNew { report(.fileSetAside(file)) }
+        if isNew { report(.sstableQuarantined(file)) }
     }
 
     /// Removes the records of SSTables that are gone or intact again.
     func forget(_ paths: [String]) {
         let isChanged: Bool = state.withLock { state in
-            let count: Int = state.setAside.count
-            state.setAside.removeAll { paths.contains($0.path) }
-            return state.setAside.count < count
+            let count: Int = state.quarantined.count
+            state.quarantined.removeAll { paths.contains($0.path) }
+            return state.quarantined.count < count
         }
-        if isChanged { report(.damageResolved) }
+        if isChanged { report(.corruptionResolved) }
     }
 
     func report(_ event: StorageEvent) {
         if let kind = event.kind { state.withLock { $0.counts[kind, default: 0] += 1 } }
-        hear(event)
+        onEvent(event)
     }
 
     /// Records why a component rejects writes. A nil reason means that it accepts them again.
-    func refuse(_ part: Part, _ reason: StorageError?) {
+    func setWriteRejection(_ part: Part, _ reason: StorageError?) {
         let change: StorageEvent? = state.withLock { state in
             let wasRefusing: Bool = !state.refusals.isEmpty
             let isKnown: Bool = state.refusals.contains { $0.part == part }
             if let reason {
                 if !isKnown { state.refusals.append((part, reason)) }
-                return wasRefusing ? nil : .writesRefused(reason)
+                return wasRefusing ? nil : .writesRejected(reason)
             }
             if isKnown { state.refusals.removeAll { $0.part == part } }
-            return wasRefusing && state.refusals.isEmpty ? .writesTaken : nil
+            return wasRefusing && state.refusals.isEmpty ? .writesAccepted : nil
         }
         if let change { report(change) }
     }
 }
 
 /// A quarantined SSTable, which is corrupt or missing.
-package struct SetAsideFile: Sendable, Equatable {
+package struct QuarantinedSSTable: Sendable, Equatable {
     package var path: String
     package var table: UUID
     /// The table as `keyspace.table`.

@@ -13,10 +13,10 @@ package struct StoredTombstones: Sendable {
     /// The earliest creation or expiration time, in seconds since 1970.
     package var oldestSeconds: Int64
     /// Whether other SSTables or memtables may contain data that the tombstones shadow.
-    package var hidesOthers: Bool
+    package var mayShadowOtherData: Bool
     /// Whether this SSTable or an overlapping one is corrupt, so that its contents are unknown, or the replica is
     /// incomplete in these tokens for another reason.
-    package var meetsDamage: Bool
+    package var overlapsIncompleteRange: Bool
 }
 
 extension StorageEngine {
@@ -41,9 +41,9 @@ extension TableStore {
                 file: file.table.path.split(separator: "/").suffix(2).joined(separator: "/"), tokens: tokens,
                 count: statistics.tombstoneCount, times: statistics.tombstoneDropTimes,
                 oldestSeconds: statistics.minLocalDeletionSeconds,
-                hidesOthers: others.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
+                mayShadowOtherData: others.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
                     || memtables.contains { $0.statistics.minimumTimestamp <= statistics.maxTimestamp },
-                meetsDamage: rangeState.corruptSSTables[file.generation] != nil || incompleteRanges.intersects(tokens)
+                overlapsIncompleteRange: rangeState.corruptSSTables[file.generation] != nil || incompleteRanges.intersects(tokens)
                     || rangeState.lostFiles.contains { $0.entry.tokens.overlaps(tokens) })
         }
     }

@@ -27,13 +27,13 @@ struct TableHealer {
     /// Restores the data lost from a table's corrupt and missing SSTables by fetching it from other replicas.
     ///
     /// Rows of healthy SSTables are kept, except those that `HealingProof` covers.
-    func mend(fetch: HealingFetch) async throws(StorageError) {
-        for _ in 0..<TableHealer.attemptLimit where try await mendOnce(fetch: fetch) { return }
+    func heal(fetch: HealingFetch) async throws(StorageError) {
+        for _ in 0..<TableHealer.attemptLimit where try await healOnce(fetch: fetch) { return }
         throw .cancelled
     }
 
     /// - Returns: false if the losses changed during the fetch. Nothing has been removed in that case.
-    private func mendOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
+    private func healOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
         guard shard.isOpen else { throw .overloaded }
         var losses: [UInt64: TokenRanges] = [:]
         for generation in table.rangeState.corruptSSTables.keys.sorted() {
@@ -69,7 +69,7 @@ struct TableHealer {
             // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
             guard proof.runs.isEmpty || held.isSubset(of: table.sstables.map(\.generation)) else { throw .cancelled }
             #if PLANTS
-            if Plant.isOn(.healDropsHealthyRows) {
+            if InjectedBug.isEnabled(.healDropsHealthyRows) {
                 for other in table.sstables.map(\.generation) where held.contains(other) && losses[other] == nil {
                     try await rewrite(other, without: lost)
                 }
@@ -78,18 +78,18 @@ struct TableHealer {
             try await replace(rewrites(of: held, losses, proof, deletions), losses)
         }
         for (generation, lost) in losses.sorted(by: { $0.key < $1.key }) {
-            try await renew(generation, without: lost)
+            try await rewriteCorrupt(generation, without: lost)
         }
         // Count only the unopened SSTables. The others were counted when they were replaced.
-        for _ in 0..<unopenedCount { shard.health.noteMended() }
+        for _ in 0..<unopenedCount { shard.health.recordHealed() }
         return true
     }
 
     /// Flushes, then excludes the SSTables that overlap `lost` from compaction, to keep them apart from fetched data.
     private func hold(_ lost: TokenRanges) async throws(StorageError) -> Set<UInt64> {
         try await shard.maintenance.flusher.flush(table)
-        await table.mergeGate.enter()
-        defer { table.mergeGate.leave() }
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
         let files: [LiveSSTable] = table.sstables.filter { $0.table.tokens.map { lost.intersects($0) } ?? false }
         table.compaction.hold(files.map(\.generation))
         return Set(files.map(\.generation))
@@ -116,13 +116,13 @@ struct TableHealer {
     ) async throws(StorageError) {
         if rewrites.isEmpty { return }
         let old: [LiveSSTable] = rewrites.map(\.file)
-        await shard.backups.makeRoom(for: old.reduce(0) { $0 + $1.byteCount })
+        await shard.backups.reclaimDiskSpace(for: old.reduce(0) { $0 + $1.byteCount })
         try await shard.backups.keepRecoverable(
             old.filter { losses[$0.generation] == nil }, of: table, for: .selfHealing)
         try await shard.backups.keepRecoverable(old.filter { losses[$0.generation] != nil }, of: table, for: .corrupt)
         try await shard.directory.renewLossSalts(of: [table])
-        await table.mergeGate.enter()
-        defer { table.mergeGate.leave() }
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
         var copies: [LiveSSTable] = []
         do throws(StorageError) {
             for rewrite in rewrites {
@@ -146,20 +146,20 @@ struct TableHealer {
             try await shard.directory.editManifest { $0.replace(removed, with: copies.map(\.entry), in: table.id) }
             table.replaceSSTables(removing: removed, adding: copies)
         }
-        shard.suspect(copies, of: table)
+        shard.addCleanupCandidates(copies, of: table)
         shard.directory.retire(old)
     }
 
     /// Rewrites a corrupt SSTable, permanently accepting its data loss.
-    func giveUp(_ generation: UInt64) async throws(StorageError) {
-        try await renew(generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
+    func acceptLoss(_ generation: UInt64) async throws(StorageError) {
+        try await rewriteCorrupt(generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
     }
 
     /// Rewrites a corrupt SSTable without its lost tokens.
     ///
     /// - Returns: nil if the SSTable is already gone.
     @discardableResult
-    func renew(
+    func rewriteCorrupt(
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> Written? {
         guard shard.isOpen else { throw .overloaded }
@@ -186,8 +186,8 @@ struct TableHealer {
     private func rewrite(
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> Written? {
-        await table.mergeGate.enter()
-        defer { table.mergeGate.leave() }
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
         guard !table.compaction.isBlocked, !shard.isClosed else { throw .cancelled }
         return try await table.change(lost.runs) { () throws(StorageError) in
             var written = Written()
@@ -215,7 +215,7 @@ struct TableHealer {
     ///
     /// - Parameter mend: tries to restore an SSTable's lost data before the SSTable is rewritten without it.
     func scrub(
-        mend: @Sendable (SetAsideFile) async throws(StorageError) -> LossFate
+        mend: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
     ) async throws(StorageError) -> ScrubOutcome {
         try await shard.maintenance.flusher.flush(table)
         var outcome = ScrubOutcome()
@@ -224,7 +224,7 @@ struct TableHealer {
             var attempt = 1
             while true {
                 do throws(StorageError) {
-                    if let found = try await scrub(generation, mend: mend) { outcome.damaged.append(found) }
+                    if let found = try await scrub(generation, mend: mend) { outcome.corrupt.append(found) }
                     break
                 } catch {
                     // Retry, to handle corruption that appeared during the rewrite.
@@ -239,9 +239,9 @@ struct TableHealer {
     /// - Returns: nil if the SSTable was intact.
     private func scrub(
         _ generation: UInt64,
-        mend: @Sendable (SetAsideFile) async throws(StorageError) -> LossFate
+        mend: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
     ) async throws(StorageError) -> ScrubOutcome.Finding? {
-        try await lookForDamage(in: generation)
+        try await checkForCorruption(in: generation)
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
         guard let damaged = shard.maintenance.corruption.described(generation, of: table) else {
@@ -251,7 +251,7 @@ struct TableHealer {
         }
         var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await mend(damaged))
         switch found.fate {
-        case .mended, .waits, .accepted: return found
+        case .healed, .pending, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
         }
         // The SSTable may have reappeared during the attempt to heal it.
@@ -259,27 +259,27 @@ struct TableHealer {
         if let now = table.rangeState.corruptSSTables[generation], now.lost != lost {
             return try await scrub(generation, mend: mend)
         }
-        if found.fate == .lost, mayUncover(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
-        let written: Written? = try await renew(generation, without: lost)
+        if found.fate == .lost, mayResurrect(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
+        let written: Written? = try await rewriteCorrupt(generation, without: lost)
         found.savedPartitionCount = written?.partitionCount ?? 0
         found.savedRowCount = written?.rowCount ?? 0
         return found
     }
 
     /// Reads a live SSTable in full and records any corruption.
-    private func lookForDamage(in generation: UInt64) async throws(StorageError) {
+    private func checkForCorruption(in generation: UInt64) async throws(StorageError) {
         guard table.rangeState.corruptSSTables[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
         else { return }
-        let lost: TokenRanges = try await file.table.survey()
+        let lost: TokenRanges = try await file.table.findUnreadableTokens()
         guard !lost.isEmpty else { return }
-        shard.maintenance.corruption.damageFound(
+        shard.maintenance.corruption.corruptionFound(
             in: generation, of: table,
             .damaged(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
     }
 
     /// Whether other SSTables have rows in the lost tokens that this SSTable's tombstones may have shadowed.
-    private func mayUncover(_ lost: TokenRanges, hiddenBy generation: UInt64) -> Bool {
+    private func mayResurrect(_ lost: TokenRanges, hiddenBy generation: UInt64) -> Bool {
         if table.rangeState.corruptSSTables[generation]?.entry.deletions == DeletionSummary.none { return false }
         return table.sstables.contains { other in
             other.generation != generation && other.table.tokens.map { lost.intersects($0) } ?? false
@@ -289,17 +289,17 @@ struct TableHealer {
 
 extension StorageEngine {
     /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
-    package func mend(_ file: SetAsideFile, fetch: @escaping HealingFetch) async throws(StorageError) {
+    package func heal(_ file: QuarantinedSSTable, fetch: @escaping HealingFetch) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
             if table.rangeState.corruptSSTables[file.generation] != nil {
-                try await TableHealer(table, in: shard).mend(fetch: fetch)
+                try await TableHealer(table, in: shard).heal(fetch: fetch)
             }
         }
     }
 
     /// Records that rows fetched for the corrupt SSTables of a table and shard come from an incomplete replica. Call it
     /// before they become live, so that healing removes the deleted ones even if the node restarts in between.
-    package func noteIncompleteSource(for file: SetAsideFile) async throws(StorageError) {
+    package func noteIncompleteSource(for file: QuarantinedSSTable) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
             for generation in table.rangeState.corruptSSTables.keys.sorted() {
                 table.rangeState.corruptSSTables[generation]?.isTainted = true
@@ -317,7 +317,7 @@ extension StorageEngine {
 
     /// Marks tokens of tables as incomplete until they are fetched from other replicas.
     ///
-    /// - Parameter isGained: whether the node has only just become a replica of them (`SetAsideFile.gainedSeconds`).
+    /// - Parameter isGained: whether the node has only just become a replica of them (`QuarantinedSSTable.gainedSeconds`).
     package func markIncomplete(
         _ ranges: TokenRanges, tables: [UUID], isGained: Bool, reason: String
     ) async throws(StorageError) {
@@ -328,14 +328,14 @@ extension StorageEngine {
     }
 
     /// Rewrites a corrupt SSTable, permanently accepting its data loss.
-    package func giveUp(_ file: SetAsideFile) async throws(StorageError) {
+    package func acceptLoss(_ file: QuarantinedSSTable) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
-            try await TableHealer(table, in: shard).giveUp(file.generation)
+            try await TableHealer(table, in: shard).acceptLoss(file.generation)
         }
     }
 
     private func work(
-        on file: SetAsideFile, _ body: @escaping @Sendable (ShardStore, TableStore) async throws(StorageError) -> Void
+        on file: QuarantinedSSTable, _ body: @escaping @Sendable (ShardStore, TableStore) async throws(StorageError) -> Void
     ) async throws(StorageError) {
         let shard: ShardStore = shards[file.shard]
         try await LoopCall<Void>("fix a file", on: shard.loop, of: host) { () throws(StorageError) in
@@ -348,7 +348,7 @@ extension StorageEngine {
     /// - Parameter mend: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
     package func scrub(
         table id: UUID,
-        mend: @escaping @Sendable (SetAsideFile) async throws(StorageError) -> LossFate = { _ in .lost }
+        mend: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
         let parts: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
@@ -356,7 +356,7 @@ extension StorageEngine {
         }
         return parts.reduce(into: ScrubOutcome()) { sum, part in
             sum.fileCount += part.fileCount
-            sum.damaged += part.damaged
+            sum.corrupt += part.corrupt
         }
     }
 }

@@ -7,15 +7,15 @@ struct TableRangeState {
     /// The generations of SSTables that may contain unowned partitions and have not been checked yet.
     var cleanupCandidates: Set<UInt64> = []
     /// The corrupt SSTables by generation, including those that cannot be opened and so are not live.
-    var corruptSSTables: [UInt64: DamagedFile] = [:] {
+    var corruptSSTables: [UInt64: CorruptSSTable] = [:] {
         didSet {
-            let sorted: [DamagedFile] = corruptSSTables.values.sorted { $0.entry.generation < $1.entry.generation }
+            let sorted: [CorruptSSTable] = corruptSSTables.values.sorted { $0.entry.generation < $1.entry.generation }
             lostFiles = sorted.filter { !$0.isReadable }
             sstablesRejectingReads = sorted.filter { !$0.refused.isEmpty }
         }
     }
     /// The corrupt SSTables that cannot be opened. Their contents are unknown.
-    private(set) var lostFiles: [DamagedFile] = []
+    private(set) var lostFiles: [CorruptSSTable] = []
     /// The corrupt SSTables that make all reads of some tokens fail.
-    private(set) var sstablesRejectingReads: [DamagedFile] = []
+    private(set) var sstablesRejectingReads: [CorruptSSTable] = []
 }

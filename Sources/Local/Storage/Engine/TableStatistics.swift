@@ -43,7 +43,7 @@ public struct TableStatistics: Sendable, Equatable {
     public var waitingFileCount: Int = 0
     public var waitingByteCount: Int = 0
     /// The error that is blocking the table's compactions, or nil if they are running normally.
-    package var postponed: StorageError?
+    package var compactionFailure: StorageError?
     /// The number of fully expired SSTables that were dropped without being read.
     public var droppedFileCount: Int = 0
 
@@ -83,6 +83,6 @@ public struct TableStatistics: Sendable, Equatable {
         waitingMergeCount += other.waitingMergeCount
         waitingFileCount += other.waitingFileCount
         waitingByteCount += other.waitingByteCount
-        postponed = postponed ?? other.postponed
+        compactionFailure = compactionFailure ?? other.compactionFailure
     }
 }

@@ -10,9 +10,9 @@ extension TableStore {
     // MARK: Compaction requests
 
     /// Whether the strategy may have any work to do.
-    var isWorthALook: Bool {
+    var mayNeedCompaction: Bool {
         sstables.count > 1 || !rangeState.cleanupCandidates.isEmpty
-            || sstables.contains { $0.table.flaw != nil || $0.table.statistics.tombstoneCount > 0 }
+            || sstables.contains { $0.table.toleratedCorruption != nil || $0.table.statistics.tombstoneCount > 0 }
     }
 
     /// Whether a compaction may become worthwhile without any writes.
@@ -20,8 +20,8 @@ extension TableStore {
         compaction.failure != nil || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
 
-    var scene: CompactionScene {
-        var scene = CompactionScene()
+    var compactionContext: CompactionContext {
+        var scene = CompactionContext()
         scene.nowSeconds = shard.maintenance.compactor.expirySeconds
         scene.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
         scene.shardCount = shard.shardCount
@@ -31,30 +31,30 @@ extension TableStore {
     }
 
     /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
-    var wishes: [MergeWish] {
+    var compactionRequests: [CompactionRequest] {
         if let known = compaction.cachedRequests { return known }
-        var wishes: [MergeWish] = []
-        let free: [LiveSSTable] = mergeable.filter { !compaction.claimed.contains($0.generation) }
-        func wish(_ kind: MergeWish.Kind, _ files: [LiveSSTable]) {
+        var wishes: [CompactionRequest] = []
+        let free: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
+        func wish(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
             wishes.append(
-                MergeWish(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
+                CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
         if compaction.strategy.common.isEnabled {
             let expired: [LiveSSTable] = expiredFiles(among: free)
             // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
                 wishes.append(
-                    MergeWish(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
+                    CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
             }
-            for file in free where file.table.flaw != nil { wish(.rewrite, [file]) }
+            for file in free where file.table.toleratedCorruption != nil { wish(.rewrite, [file]) }
             let rest: [LiveSSTable] = free.filter { file in
-                file.table.flaw == nil && !expired.contains { $0.generation == file.generation }
+                file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
-            for plan in compaction.strategy.plans(rest.map { candidate($0) }, scene) {
+            for plan in compaction.strategy.plans(rest.map { candidate($0) }, compactionContext) {
                 wish(.merge, rest.filter { plan.generations.contains($0.generation) })
             }
-            if wishes.isEmpty, let (kind, files) = wishForTextCopies(among: rest) { wish(kind, files) }
+            if wishes.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { wish(kind, files) }
         }
         if wishes.isEmpty, rangeState.owned != nil {
             for file in free where rangeState.cleanupCandidates.contains(file.generation) { wish(.clean, [file]) }
@@ -65,17 +65,17 @@ extension TableStore {
 
     /// Deduplicating text copies waits until streams and other compactions have finished. It is skipped for time
     /// windows: a streamed SSTable spans all windows, and merging them would keep old ones from being dropped in full.
-    private func wishForTextCopies(among files: [LiveSSTable]) -> (MergeWish.Kind, [LiveSSTable])? {
+    private func textCopiesRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
         guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
             !(compaction.strategy is TimeWindowStrategy)
         else {
             return nil
         }
-        for group in textIndexes.flatMap(\.copies.groups) {
+        for group in textIndexes.flatMap(\.duplicates.groups) {
             let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
             if members.count == group.count { return (.merge, members) }
         }
-        return textIndexes.contains { $0.copies.wantsLook(at: files, $0) } ? (.findCopies, files) : nil
+        return textIndexes.contains { $0.duplicates.needsCheck(at: files, $0) } ? (.findCopies, files) : nil
     }
 
     private func candidate(_ file: LiveSSTable) -> CompactionCandidate {
@@ -99,12 +99,12 @@ extension TableStore {
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         var expired: [LiveSSTable] = files.filter { file in
             let statistics: SSTableStatistics = file.table.statistics
-            return file.table.flaw == nil && statistics.isAllMortal && statistics.tombstoneCount > 0
+            return file.table.toleratedCorruption == nil && statistics.isAllDeletedOrExpiring && statistics.tombstoneCount > 0
                 && statistics.maxLocalDeletionSeconds < purgeStart(of: file.entry.tokens)
         }
         while !expired.isEmpty {
             let gone: Set<UInt64> = Set(expired.map(\.generation))
-            let harmless: [LiveSSTable] = expired.filter { !mayHide($0, ifGone: gone) }
+            let harmless: [LiveSSTable] = expired.filter { !mayShadow($0, ifGone: gone) }
             if harmless.count == expired.count { break }
             expired = harmless
         }
@@ -112,7 +112,7 @@ extension TableStore {
     }
 
     /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `gone`.
-    private func mayHide(_ file: LiveSSTable, ifGone gone: Set<UInt64>) -> Bool {
+    private func mayShadow(_ file: LiveSSTable, ifGone gone: Set<UInt64>) -> Bool {
         if !rangeState.lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
         let memtables: [Memtable] = (memtable.map { [$0] } ?? []) + frozen.map(\.memtable)
@@ -126,10 +126,10 @@ extension TableStore {
     // MARK: Statistics
 
     /// The pending compactions.
-    var backlog: MergeBacklog {
-        var backlog = MergeBacklog()
-        for wish in wishes where wish.kind != .clean && wish.kind != .findCopies {
-            backlog.mergeCount += 1
+    var backlog: CompactionBacklog {
+        var backlog = CompactionBacklog()
+        for wish in compactionRequests where wish.kind != .clean && wish.kind != .findCopies {
+            backlog.compactionCount += 1
             backlog.fileCount += wish.generations.count
             backlog.byteCount += wish.byteCount
         }
@@ -137,10 +137,10 @@ extension TableStore {
     }
 
     /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
-    var waitingDepth: Int {
-        guard sstables.count >= WritePace.slowDepth else { return 0 }
+    var pendingCompactionDepth: Int {
+        guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
         var unmerged: Set<UInt64> = compaction.claimed
-        for wish in wishes where wish.kind == .merge { unmerged.formUnion(wish.generations) }
+        for wish in compactionRequests where wish.kind == .merge { unmerged.formUnion(wish.generations) }
         return OverlapSet.depth(sstables.filter { unmerged.contains($0.generation) }.map(\.entry.tokens))
     }
 
@@ -164,7 +164,7 @@ extension TableStore {
         let generations: [UInt64] = inputs.map(\.generation)
         let graceStart: Int64 = definition.options.graceStart(at: now)
         #if PLANTS
-        if Plant.isOn(.dropTombstone) {
+        if InjectedBug.isEnabled(.dropTombstone) {
             return CompactionPurge(nowSeconds: now, graceStartSeconds: .max) { _, _ in .max }
         }
         #endif
@@ -191,7 +191,7 @@ extension TableStore {
             purge.graceStart = { token in purgeStart(token...token, now) }
         }
         #if PLANTS
-        if Plant.isOn(.purgeBeforeWatermark) { purge.graceStart = nil }
+        if InjectedBug.isEnabled(.purgeBeforeWatermark) { purge.graceStart = nil }
         #endif
         return purge
     }

@@ -26,10 +26,10 @@ extension TableStore {
     ///   - scratch: the buffer for merging several versions of the row. Do not modify it while the result is in use.
     public func readRow(
         token: Token, key: RawSpan, clustering: RawSpan, columns: [UInt16]?, scratch: inout ByteWriter
-    ) throws(StorageError) -> RowAnswer {
+    ) throws(StorageError) -> SingleRowResult {
         try key.withUnsafeBytes { (key) throws(StorageError) in
             try clustering.withUnsafeBytes { (clustering) throws(StorageError) in
-                let wanted = WantedRow(token: token, key: key, clustering: clustering, columns: columns)
+                let wanted = RowReadTarget(token: token, key: key, clustering: clustering, columns: columns)
                 return try read(wanted, &scratch)
             }
         }
@@ -38,19 +38,19 @@ extension TableStore {
     /// Reads the static row of a partition, provided that all required data is in memory.
     public func readStaticRow(
         token: Token, key: RawSpan, scratch: inout ByteWriter
-    ) throws(StorageError) -> RowAnswer {
+    ) throws(StorageError) -> SingleRowResult {
         try key.withUnsafeBytes { (key) throws(StorageError) in
-            try read(WantedRow(token: token, key: key, clustering: nil, columns: nil), &scratch)
+            try read(RowReadTarget(token: token, key: key, clustering: nil, columns: nil), &scratch)
         }
     }
 
-    private func read(_ wanted: WantedRow, _ scratch: inout ByteWriter) throws(StorageError) -> RowAnswer {
+    private func read(_ wanted: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) -> SingleRowResult {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
         guard frozen.count <= 1, rangeState.sstablesRejectingReads.isEmpty else { return .needsCursor }
         counters.readCount &+= 1
-        if let sampler = shard.sampler { sampler.noteRead(id, wanted.key) }
+        if let sampler = shard.sampler { sampler.recordRead(id, wanted.key) }
         let weight: UInt64 = TableMeters.weight(of: counters.readCount)
         do throws(StorageError) {
             if weight == 0 { return try find(wanted, shard, &scratch) }
@@ -65,10 +65,10 @@ extension TableStore {
     /// Performs a sampled read, which represents `weight` reads in the statistics.
     @inline(never)
     private func measure(
-        _ wanted: WantedRow, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
-    ) throws(StorageError) -> RowAnswer {
+        _ wanted: RowReadTarget, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
+    ) throws(StorageError) -> SingleRowResult {
         let start: UInt64 = shard.host.time.monotonicNanoseconds
-        let answer: RowAnswer = try find(wanted, shard, &scratch)
+        let answer: SingleRowResult = try find(wanted, shard, &scratch)
         var rowCount: UInt64 = 0
         switch answer {
         case .needsCursor: return answer
@@ -83,29 +83,29 @@ extension TableStore {
     }
 
     private func find(
-        _ wanted: WantedRow, _ shard: ShardStore, _ scratch: inout ByteWriter
-    ) throws(StorageError) -> RowAnswer {
-        var found = FoundRow()
+        _ wanted: RowReadTarget, _ shard: ShardStore, _ scratch: inout ByteWriter
+    ) throws(StorageError) -> SingleRowResult {
+        var found = RowVersions()
         if let memtable { try found.add(memtable, wanted, &scratch) }
         if let older = frozen.first { try found.add(older.memtable, wanted, &shard.rows.frozen) }
         var fileCount = 0
-        var isNews: Bool = found.isAnything
+        var isNews: Bool = found.hasData
         for place in 0..<sstables.count {
             // Test newly found data first: unlike the filters it is in the CPU cache, and it may end the search.
             if isNews, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) { break }
             isNews = false
             let sstable: SSTable = sstables[place].table
             guard sstable.mightContain(wanted.token, shard.cache) else { continue }
-            if found.isAnything, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) {
+            if found.hasData, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) {
                 break
             }
             isNews = true
             if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
-            guard try look(into: sstable, wanted, shard, fileCount, &found) else { return needsCursor() }
+            guard try lookUp(into: sstable, wanted, shard, fileCount, &found) else { return needsCursor() }
             fileCount += 1
         }
         shard.lastFileCount = fileCount
-        counters.recordFilterPasses(fileCount, falsePositiveCount: found.mistakeCount)
+        counters.recordFilterPasses(fileCount, falsePositiveCount: found.falsePositiveCount)
         shard.lastShadow = found.shadow
         shard.lastReadPosition = found.position
         if found.count == 0 { return .none }
@@ -117,14 +117,14 @@ extension TableStore {
     }
 
     /// Undoes the read count, because the cursor counts the read.
-    private func needsCursor() -> RowAnswer {
+    private func needsCursor() -> SingleRowResult {
         counters.readCount &-= 1
         return .needsCursor
     }
 
     /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
-    private func look(
-        into table: SSTable, _ wanted: WantedRow, _ shard: ShardStore, _ place: Int, _ found: inout FoundRow
+    private func lookUp(
+        into table: SSTable, _ wanted: RowReadTarget, _ shard: ShardStore, _ place: Int, _ found: inout RowVersions
     ) throws(StorageError) -> Bool {
         let outcome: RowLookup.Outcome
         if let clustering = wanted.clustering {
@@ -138,7 +138,7 @@ extension TableStore {
         switch outcome {
         case .blocked: return false
         case .absent:
-            found.mistakeCount &+= 1
+            found.falsePositiveCount &+= 1
             return true
         case .present: break
         }
@@ -154,7 +154,7 @@ extension TableStore {
 }
 
 /// The target of a single-row read. A nil clustering means the static row.
-private struct WantedRow {
+private struct RowReadTarget {
     let token: Token
     let key: UnsafeRawBufferPointer
     let clustering: UnsafeRawBufferPointer?
@@ -162,7 +162,7 @@ private struct WantedRow {
 }
 
 /// The versions of a row found so far, and the newest deletion that covers it.
-private struct FoundRow {
+private struct RowVersions {
     /// One version from each of two memtables and from each SSTable.
     static let limit = RowScratch.fileLimit + 2
 
@@ -170,12 +170,12 @@ private struct FoundRow {
     var count = 0
     var shadow: Deletion = .none
     /// The number of filter false positives.
-    var mistakeCount = 0
+    var falsePositiveCount = 0
     /// The highest commit log position of the data found.
     var position: LogPosition = .start
 
-    var isFull: Bool { count == FoundRow.limit }
-    var isAnything: Bool { count > 0 || !shadow.isNone }
+    var isFull: Bool { count == RowVersions.limit }
+    var hasData: Bool { count > 0 || !shadow.isNone }
 
     mutating func add(_ row: UnsafeRawBufferPointer) {
         if row.isEmpty || isFull { return }
@@ -183,7 +183,7 @@ private struct FoundRow {
         count += 1
     }
 
-    mutating func add(_ memtable: Memtable, _ wanted: WantedRow, _ scratch: inout ByteWriter) throws(StorageError) {
+    mutating func add(_ memtable: Memtable, _ wanted: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) {
         guard let partition = memtable.find(wanted.token, wanted.key) else { return }
         position = max(position, partition.lastPosition)
         if let clustering = wanted.clustering {
@@ -196,7 +196,7 @@ private struct FoundRow {
     }
 
     /// Whether SSTables with nothing newer than `timestamp` cannot change the result.
-    func decides(_ wanted: WantedRow, against timestamp: Int64, in table: TableStore) throws(StorageError) -> Bool {
+    func decides(_ wanted: RowReadTarget, against timestamp: Int64, in table: TableStore) throws(StorageError) -> Bool {
         if shadow.timestamp > timestamp { return true }
         guard wanted.clustering != nil, count == 1, table.canStopEarly(wanted.columns) else { return false }
         do throws(DecodingError) {
@@ -234,7 +234,7 @@ extension TableStore {
         var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
         if reader.deletion.timestamp > timestamp { return true }
         #if PLANTS
-        if Plant.isOn(.stopRowReadEarly), reader.marker?.timestamp ?? .min > timestamp {
+        if InjectedBug.isEnabled(.stopRowReadEarly), reader.marker?.timestamp ?? .min > timestamp {
             return true
         }
         #endif

@@ -63,7 +63,7 @@ public final class TableStore: @unchecked Sendable {
     var meters = TableMeters()
     var compaction = CompactionState()
     /// Shared by running compactions, and held exclusively by tasks that must exclude them.
-    let mergeGate: MergeGate
+    let compactionLock: CompactionLock
     var hashCache = HashCache()
     /// The known dead clustering ranges.
     let dead = DeadRows()
@@ -74,7 +74,7 @@ public final class TableStore: @unchecked Sendable {
         self.logging = isLogged ? .always : .off
         self.isOrphan = isOrphan
         self.shard = shard
-        self.mergeGate = MergeGate { [unowned shard] in shard.maintenance.scheduler.startMergers() }
+        self.compactionLock = CompactionLock { [unowned shard] in shard.maintenance.scheduler.startCompactions() }
         noteDefinition()
         renewUnloggedSalt()
     }
@@ -85,7 +85,7 @@ public final class TableStore: @unchecked Sendable {
 
     public var id: UUID { definition.id }
     /// The table's display name.
-    var title: String { isOrphan ? "\(id)" : "\(definition.keyspace).\(definition.name)" }
+    var displayName: String { isOrphan ? "\(id)" : "\(definition.keyspace).\(definition.name)" }
 
     /// Updates the table's definition.
     func replaceDefinition(_ definition: TableDefinition) {
@@ -99,14 +99,14 @@ public final class TableStore: @unchecked Sendable {
         self.definition = definition
         noteDefinition()
         // A re-added column may have live values again.
-        dead.forget()
+        dead.invalidate()
         if before.compaction != definition.options.compaction { shard.maintenance.scheduler.requestCompaction(self) }
     }
 
     private func noteDefinition() {
         incarnation = definition.incarnation
         compaction.setStrategy(CompactionStrategies.makeLeniently(definition.options.compaction))
-        noteIndexes()
+        updateIndexes()
         simpleColumns = definition.regulars.filter { !$0.type.isMultiCell && $0.type != .counter }.map(\.id).sorted()
         isMultiCellFree = simpleColumns.count == definition.regulars.count
         // A view's liveness cells may be in any SSTable, so its reads never stop early.
@@ -116,7 +116,7 @@ public final class TableStore: @unchecked Sendable {
     /// Records that the SSTables' contents changed in `tokens`, or everywhere if nil. Call it in the same synchronous
     /// step that adds or removes the SSTables.
     package func markChanged(_ tokens: ClosedRange<Token>? = nil) {
-        dead.forget()
+        dead.invalidate()
         hashCache.invalidate(tokens)
     }
 
@@ -142,9 +142,9 @@ public final class TableStore: @unchecked Sendable {
     func replaceSSTables(removing removed: [UInt64], adding added: [LiveSSTable]) {
         // The uncompacted remainder of an input is added back under the same generation.
         let gone: [UInt64] = removed.filter { generation in !added.contains { $0.generation == generation } }
-        if !gone.isEmpty { forgetDamage(of: gone, isReplaced: !added.isEmpty) }
+        if !gone.isEmpty { clearCorruption(of: gone, isReplaced: !added.isEmpty) }
         compaction.invalidateRequests()
-        if hashCache.isChanging { dead.forget() }
+        if hashCache.isChanging { dead.invalidate() }
         sstables.removeAll { removed.contains($0.generation) }
         for index in indexes { shard.directory.retire(index.remove(gone)) }
         for file in added { shard.maintenance.corruption.watch(file, of: self) }
@@ -219,7 +219,7 @@ public final class TableStore: @unchecked Sendable {
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
         if rangeState.sstablesRejectingReads.isEmpty { return [] }
         #if PLANTS
-        if Plant.isOn(.countIncompleteReplica) { return [] }
+        if InjectedBug.isEnabled(.countIncompleteReplica) { return [] }
         #endif
         // Compare positions, not tokens: a scan of a ring range starts after the last token of the previous range.
         func isWanted(_ run: ClosedRange<Token>) -> Bool {
@@ -231,11 +231,11 @@ public final class TableStore: @unchecked Sendable {
         }
     }
 
-    private func forgetDamage(of removed: [UInt64], isReplaced: Bool) {
+    private func clearCorruption(of removed: [UInt64], isReplaced: Bool) {
         let gone: [LiveSSTable] = sstables.filter { removed.contains($0.generation) }
         if isReplaced {
-            for file in gone where file.table.flaw != nil || rangeState.corruptSSTables[file.generation] != nil {
-                shard.health.noteMended()
+            for file in gone where file.table.toleratedCorruption != nil || rangeState.corruptSSTables[file.generation] != nil {
+                shard.health.recordHealed()
             }
         }
         shard.health.forget(gone.map(\.table.path) + removed.compactMap { rangeState.corruptSSTables[$0]?.path })
@@ -245,7 +245,7 @@ public final class TableStore: @unchecked Sendable {
     }
 
     /// The SSTables that are eligible for compaction.
-    var mergeable: [LiveSSTable] {
+    var compactable: [LiveSSTable] {
         if rangeState.corruptSSTables.isEmpty, compaction.held.isEmpty { return sstables }
         return sstables.filter {
             rangeState.corruptSSTables[$0.generation] == nil && !compaction.held.contains($0.generation)
@@ -257,7 +257,7 @@ public final class TableStore: @unchecked Sendable {
         var isRange = true
         if case .one(_, let key) = command.partitions {
             isRange = false
-            if let sampler = shard.sampler { key.withUnsafeBytes { sampler.noteRead(id, $0) } }
+            if let sampler = shard.sampler { key.withUnsafeBytes { sampler.recordRead(id, $0) } }
         }
         if isRange { counters.rangeCount &+= 1 } else { counters.readCount &+= 1 }
         return ReadMeter(self, isRange: isRange, memtableCount: frozen.count + (memtable == nil ? 0 : 1))
@@ -307,11 +307,11 @@ public final class TableStore: @unchecked Sendable {
         result.isFlushPending = !frozen.isEmpty
         result.isCompacting = !compaction.active.isEmpty
         result.readDepth = readDepth
-        let waiting: MergeBacklog = backlog
-        result.waitingMergeCount = waiting.mergeCount
+        let waiting: CompactionBacklog = backlog
+        result.waitingMergeCount = waiting.compactionCount
         result.waitingFileCount = waiting.fileCount
         result.waitingByteCount = waiting.byteCount
-        result.postponed = compaction.failure
+        result.compactionFailure = compaction.failure
         return result
     }
 

@@ -7,24 +7,24 @@ struct WriteBudget {
     private(set) var activeByteCount = 0
     private(set) var frozenByteCount = 0
     /// The write rate limit while memory is low.
-    private(set) var memory: MemoryPace
+    private(set) var memory: MemtableBackpressure
     /// The write rate limit while compaction is behind.
-    private(set) var pace = WritePace()
+    private(set) var compactionBackpressure = CompactionBackpressure()
     /// The total size of all mutations since startup.
     private(set) var mutationByteCount = 0
     /// Whether the current write has already been admitted by the backpressure queue.
-    var hasTurn = false
+    var isAdmitted = false
 
-    init(_ memory: MemoryPace) {
+    init(_ memory: MemtableBackpressure) {
         self.memory = memory
     }
 
     @inline(__always)
-    var takenByteCount: Int { activeByteCount &+ frozenByteCount }
+    var usedByteCount: Int { activeByteCount &+ frozenByteCount }
 
     /// Whether writes must pass admission control, because memory is low or compaction is behind.
     @inline(__always)
-    var isLimited: Bool { takenByteCount >= memory.calmByteCount || pace.bytesPerSecond != nil }
+    var isLimited: Bool { usedByteCount >= memory.throttleByteCount || compactionBackpressure.bytesPerSecond != nil }
 
     /// Whether the active memtables have exceeded the flush threshold.
     @inline(__always)
@@ -32,8 +32,8 @@ struct WriteBudget {
 
     /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
-        guard let short = memory.bytesPerSecond(takenByteCount: takenByteCount) else { return pace.bytesPerSecond }
-        return min(short, pace.bytesPerSecond ?? .infinity)
+        guard let short = memory.bytesPerSecond(takenByteCount: usedByteCount) else { return compactionBackpressure.bytesPerSecond }
+        return min(short, compactionBackpressure.bytesPerSecond ?? .infinity)
     }
 
     @inline(__always)
@@ -56,7 +56,7 @@ struct WriteBudget {
         activeByteCount += byteCount
     }
 
-    mutating func memtableVanished(_ byteCount: Int) {
+    mutating func memtableReleased(_ byteCount: Int) {
         frozenByteCount -= byteCount
     }
 
@@ -65,8 +65,8 @@ struct WriteBudget {
         memory.memtableWritten(byteCount: byteCount, nanoseconds: nanoseconds)
     }
 
-    /// Adapts the rate to the compaction backlog (`WritePace.look`).
-    mutating func adjustPace(depth: Int, writtenByteCount: Int) {
-        pace.look(depth: depth, writtenByteCount: writtenByteCount)
+    /// Adapts the rate to the compaction backlog (`CompactionBackpressure.update`).
+    mutating func updateCompactionBackpressure(depth: Int, writtenByteCount: Int) {
+        compactionBackpressure.update(depth: depth, writtenByteCount: writtenByteCount)
     }
 }

@@ -16,7 +16,7 @@ struct HashCache {
     /// Records that the contents changed in `tokens`, or everywhere if nil.
     mutating func invalidate(_ tokens: ClosedRange<Token>?) {
         advanceVersion()
-        if let tokens { tree.forget(tokens) } else { tree.forgetAll() }
+        if let tokens { tree.invalidate(tokens) } else { tree.invalidateAll() }
     }
 
     /// Records a change whose leaves have already been removed from the tree.

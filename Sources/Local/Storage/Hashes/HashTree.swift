@@ -12,13 +12,13 @@ package struct HashTree: Sendable, Equatable {
     package struct Leaf: Sendable, Equatable {
         package let tokens: ClosedRange<Token>
         package let hash: LeafHash
-        package let life: LeafLife
+        package let life: LeafValidity
         /// False once data in the leaf has changed.
         fileprivate(set) var isKnown: Bool
         /// The leaf's index in the last saved tree, or −1 if it is not in it.
-        fileprivate var savedPlace: Int32 = -1
+        fileprivate var savedIndex: Int32 = -1
 
-        package init(tokens: ClosedRange<Token>, hash: LeafHash, life: LeafLife) {
+        package init(tokens: ClosedRange<Token>, hash: LeafHash, life: LeafValidity) {
             self.tokens = tokens
             self.hash = hash
             self.life = life
@@ -45,14 +45,14 @@ package struct HashTree: Sendable, Equatable {
 
     /// Returns the leaf with exactly these tokens, if its hash is valid for the frame.
     package func leaf(_ tokens: ClosedRange<Token>, _ frame: HashFrame) -> Leaf? {
-        let index: Int = place(of: tokens.lowerBound)
+        let index: Int = lowerBoundIndex(of: tokens.lowerBound)
         guard index < leaves.count, leaves[index].tokens == tokens, leaves[index].isKnown else { return nil }
         return leaves[index].life.holds(for: frame) ? leaves[index] : nil
     }
 
     /// Returns the range of the first leaf, valid or not, that ends at or after a token.
-    package func cut(at token: Token) -> ClosedRange<Token>? {
-        let index: Int = place(of: token)
+    package func leafRange(at token: Token) -> ClosedRange<Token>? {
+        let index: Int = lowerBoundIndex(of: token)
         return index < leaves.count ? leaves[index].tokens : nil
     }
 
@@ -60,7 +60,7 @@ package struct HashTree: Sendable, Equatable {
     package mutating func put(_ added: [Leaf]) {
         guard let first = added.first, let last = added.last else { return }
         hasUnsaved = true
-        let start: Int = place(of: first.tokens.lowerBound)
+        let start: Int = lowerBoundIndex(of: first.tokens.lowerBound)
         var end: Int = start
         while end < leaves.count, leaves[end].tokens.lowerBound <= last.tokens.upperBound { end += 1 }
         let span: ClosedRange<Token> = first.tokens.lowerBound...last.tokens.upperBound
@@ -74,13 +74,13 @@ package struct HashTree: Sendable, Equatable {
                 old += 1
             }
             var leaf: Leaf = leaf
-            if old < end, isWorthMore(leaves[old], than: leaf, span) { continue }
+            if old < end, prefersExisting(leaves[old], than: leaf, span) { continue }
             while old < end, leaves[old].tokens.overlaps(leaf.tokens) {
                 if leaves[old].tokens == leaf.tokens, leaves[old].isKnown {
                     // The data is unchanged, so the saved leaf stays valid for its frames.
-                    leaf.savedPlace = leaves[old].savedPlace
+                    leaf.savedIndex = leaves[old].savedIndex
                 } else {
-                    outdate(leaves[old])
+                    markStale(leaves[old])
                 }
                 old += 1
             }
@@ -91,43 +91,43 @@ package struct HashTree: Sendable, Equatable {
         guard leaves.count > HashTree.leafLimit else { return }
         leaves.removeAll { !$0.isKnown }
         guard leaves.count > HashTree.leafLimit else { return }
-        for leaf in leaves[HashTree.leafLimit...] { outdate(leaf) }
+        for leaf in leaves[HashTree.leafLimit...] { markStale(leaf) }
         leaves.removeLast(leaves.count - HashTree.leafLimit)
     }
 
     /// Whether to keep a valid leaf instead of a newly hashed part of it. Otherwise the rest would have to be reread.
-    private func isWorthMore(_ known: Leaf, than part: Leaf, _ span: ClosedRange<Token>) -> Bool {
+    private func prefersExisting(_ known: Leaf, than part: Leaf, _ span: ClosedRange<Token>) -> Bool {
         known.isKnown && known.tokens.contains(part.tokens) && !span.contains(known.tokens)
     }
 
     /// Marks a leaf's saved copy as stale, because changes to it can no longer be tracked.
-    private mutating func outdate(_ leaf: Leaf) {
-        if leaf.savedPlace >= 0 { stale.insert(Int(leaf.savedPlace)) }
+    private mutating func markStale(_ leaf: Leaf) {
+        if leaf.savedIndex >= 0 { stale.insert(Int(leaf.savedIndex)) }
     }
 
-    private mutating func forget(at index: Int) {
+    private mutating func invalidate(at index: Int) {
         guard leaves[index].isKnown else { return }
         leaves[index].isKnown = false
-        outdate(leaves[index])
+        markStale(leaves[index])
     }
 
     /// Invalidates the leaf that contains a token.
-    mutating func forget(_ token: Token) {
+    mutating func invalidate(_ token: Token) {
         if leaves.isEmpty { return }
-        let index: Int = place(of: token)
+        let index: Int = lowerBoundIndex(of: token)
         guard index < leaves.count, leaves[index].tokens.contains(token) else { return }
-        forget(at: index)
+        invalidate(at: index)
     }
 
-    mutating func forget(_ tokens: ClosedRange<Token>) {
-        var index: Int = place(of: tokens.lowerBound)
+    mutating func invalidate(_ tokens: ClosedRange<Token>) {
+        var index: Int = lowerBoundIndex(of: tokens.lowerBound)
         while index < leaves.count, leaves[index].tokens.lowerBound <= tokens.upperBound {
-            forget(at: index)
+            invalidate(at: index)
             index += 1
         }
     }
 
-    mutating func forgetAll() {
+    mutating func invalidateAll() {
         self = HashTree()
     }
 
@@ -138,7 +138,7 @@ package struct HashTree: Sendable, Equatable {
         write(to: &writer)
         var place: Int32 = 0
         for index in leaves.indices {
-            leaves[index].savedPlace = leaves[index].isKnown ? place : -1
+            leaves[index].savedIndex = leaves[index].isKnown ? place : -1
             if leaves[index].isKnown { place += 1 }
         }
         stale = StaleLeaves()
@@ -156,7 +156,7 @@ package struct HashTree: Sendable, Equatable {
         var tree = HashTree()
         for (place, leaf) in leaves.enumerated() where !stale.contains(place) {
             var leaf: Leaf = leaf
-            leaf.savedPlace = Int32(truncatingIfNeeded: place)
+            leaf.savedIndex = Int32(truncatingIfNeeded: place)
             tree.leaves.append(leaf)
         }
         tree.stale = stale
@@ -165,7 +165,7 @@ package struct HashTree: Sendable, Equatable {
     }
 
     /// The index of the first leaf that ends at or after a token.
-    private func place(of token: Token) -> Int {
+    private func lowerBoundIndex(of token: Token) -> Int {
         var low = 0
         var high: Int = leaves.count
         while low < high {
@@ -193,7 +193,7 @@ extension HashTree {
             writer.write(leaf.hash.unitCount)
             writer.write(leaf.life.expiredUntil)
             writer.write(leaf.life.aliveUntil)
-            writer.write(leaf.life.leftOutUntil)
+            writer.write(leaf.life.newestOmittedTombstone)
             writer.write(leaf.life.oldestTombstone)
         }
     }
@@ -211,10 +211,10 @@ extension HashTree {
             let low: UInt64 = try reader.readUInt64()
             let high: UInt64 = try reader.readUInt64()
             let hash = LeafHash(low: low, high: high, unitCount: try reader.readUInt64())
-            var life = LeafLife()
+            var life = LeafValidity()
             life.expiredUntil = try reader.readInt64()
             life.aliveUntil = try reader.readInt64()
-            life.leftOutUntil = try reader.readInt64()
+            life.newestOmittedTombstone = try reader.readInt64()
             life.oldestTombstone = try reader.readInt64()
             leaves.append(Leaf(tokens: first...last, hash: hash, life: life))
         }

@@ -67,13 +67,13 @@ package struct HashFrame: Hashable, Sendable {
 }
 
 /// The range of frames for which a leaf hash stays valid.
-package struct LeafLife: Hashable, Sendable {
+package struct LeafValidity: Hashable, Sendable {
     /// The latest expiration time that was treated as past.
     package var expiredUntil: Int64 = .min
     /// The earliest expiration time that was treated as future.
     package var aliveUntil: Int64 = .max
     /// The creation time of the newest omitted tombstone.
-    package var leftOutUntil: Int64 = .min
+    package var newestOmittedTombstone: Int64 = .min
     /// The creation time of the oldest hashed tombstone.
     package var oldestTombstone: Int64 = .max
 
@@ -81,13 +81,13 @@ package struct LeafLife: Hashable, Sendable {
 
     package func holds(for frame: HashFrame) -> Bool {
         expiredUntil <= frame.nowSeconds && frame.nowSeconds < aliveUntil
-            && leftOutUntil < frame.purgeSeconds && frame.purgeSeconds <= oldestTombstone
+            && newestOmittedTombstone < frame.purgeSeconds && frame.purgeSeconds <= oldestTombstone
     }
 
     /// Accounts for a tombstone created at `seconds`.
     mutating func note(tombstone seconds: Int64, _ frame: HashFrame) {
         if seconds < frame.purgeSeconds {
-            leftOutUntil = max(leftOutUntil, seconds)
+            newestOmittedTombstone = max(newestOmittedTombstone, seconds)
         } else {
             oldestTombstone = min(oldestTombstone, seconds)
         }

@@ -29,7 +29,7 @@ package struct HashedLeaves: Sendable, Equatable {
 extension TableStore {
     /// Returns the last hashed leaf that contains a token, clipped to the shard's tokens, or nil if there is none.
     package func knownLeaf(at token: Token) -> ClosedRange<Token>? {
-        guard let leaf = hashCache.tree.cut(at: token), leaf.contains(token) else { return nil }
+        guard let leaf = hashCache.tree.leafRange(at: token), leaf.contains(token) else { return nil }
         return leaf
     }
 
@@ -119,14 +119,14 @@ extension PartitionRange {
 /// Hashes the partitions of one table, leaf by leaf.
 private final class HashScan {
     /// The number of rows between checks of the clock.
-    private static let rowsPerTurn = 128
+    private static let rowsPerYield = 128
     /// How long a scan may run before it yields.
     private static let turnNanoseconds: UInt64 = 500_000
 
     let command: ReadCommand
     private let leaves: [ClosedRange<Token>]
     private let deadline: UInt64
-    private var hasher: UnitHasher
+    private var hasher: RowHasher
     private var sum = LeafHash.empty
     private(set) var done: [HashTree.Leaf] = []
     private(set) var readByteCount = 0
@@ -135,14 +135,14 @@ private final class HashScan {
     init(_ leaves: [ClosedRange<Token>], _ frame: HashFrame, deadline: UInt64) {
         self.leaves = leaves
         self.deadline = deadline
-        self.hasher = UnitHasher(frame)
+        self.hasher = RowHasher(frame)
         let last: Token = leaves.last?.upperBound ?? .minimum
         let tokens: ClosedRange<Token> = (leaves.first?.lowerBound ?? last)...last
         self.command = ReadCommand(partitions: PartitionRange(tokens))
     }
 
     func run(_ cursor: ReadCursor, time: any TimeSource, throttle: ByteThrottle) async throws(StorageError) {
-        var untilTurn: Int = HashScan.rowsPerTurn
+        var untilTurn: Int = HashScan.rowsPerYield
         var startNanoseconds: UInt64 = time.monotonicNanoseconds
         var paidByteCount = 0
         while true {
@@ -161,7 +161,7 @@ private final class HashScan {
             }
             untilTurn -= 1
             guard untilTurn <= 0 else { continue }
-            untilTurn = HashScan.rowsPerTurn
+            untilTurn = HashScan.rowsPerYield
             if Task.isCancelled { throw .cancelled }
             try await throttle.spend(readByteCount - paidByteCount)
             paidByteCount = readByteCount

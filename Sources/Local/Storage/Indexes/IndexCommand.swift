@@ -24,13 +24,13 @@ public enum IndexTerms: Hashable, Sendable {
     }
 
     /// Whether `term` matches.
-    func admits(_ term: UnsafeRawBufferPointer) -> Bool {
+    func matches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
         case .one(let wanted): return wanted.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
         case .range(let start, let end, let pattern):
             guard start.withUnsafeBytes({ ByteOrder.compare($0, term) }) <= 0 else { return false }
             if let end, end.withUnsafeBytes({ ByteOrder.compare($0, term) }) <= 0 { return false }
-            return pattern?.admits(term) ?? true
+            return pattern?.matches(term) ?? true
         }
     }
 
@@ -63,7 +63,7 @@ public struct IndexPattern: Hashable, Sendable {
     }
 
     /// A truncated term always matches, because its remainder is unknown.
-    func admits(_ term: UnsafeRawBufferPointer) -> Bool {
+    func matches(_ term: UnsafeRawBufferPointer) -> Bool {
         if term.count >= IndexTerm.byteLimit { return true }
         // Encoded text ends with two zero bytes.
         let text: Slice<UnsafeRawBufferPointer> = term.dropLast(2)
@@ -88,7 +88,7 @@ public struct IndexCommand: Hashable, Sendable {
     /// The partitions to search.
     public var partitions: PartitionRange
     /// The exclusive lower bound of the row keys to return.
-    public var after: IndexPlace?
+    public var after: IndexedRowKey?
     /// The maximum number of row keys in one response.
     public var placeLimit: Int
     /// The query vector of a nearest-neighbor search. If it is set, `terms` and `after` are ignored.
@@ -101,7 +101,7 @@ public struct IndexCommand: Hashable, Sendable {
     public var deadlineNanoseconds: UInt64 = .max
 
     public init(
-        index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexPlace? = nil, placeLimit: Int,
+        index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int,
         entryLimit: Int = 200_000
     ) {
         self.index = index
@@ -116,10 +116,10 @@ public struct IndexCommand: Hashable, Sendable {
     package var isInOrder: Bool { nearestTo == nil && (text == nil || text?.goal == .matches) }
 
     /// The range of encoded row keys to search.
-    var places: ClusteringSlice {
-        var start: [UInt8] = IndexPlace.bound(partitions.start)
+    var rowKeySlice: ClusteringSlice {
+        var start: [UInt8] = IndexedRowKey.bound(partitions.start)
         if let after, ByteOrder.precedes(start, after.bytes + [0]) { start = after.bytes + [0] }
-        return ClusteringSlice(start: start, end: IndexPlace.bound(partitions.end))
+        return ClusteringSlice(start: start, end: IndexedRowKey.bound(partitions.end))
     }
 
     /// Returns a command that reads the indexed column of the partitions to search.
@@ -133,15 +133,15 @@ public struct IndexCommand: Hashable, Sendable {
 }
 
 /// The result of an index search.
-public enum IndexAnswer: Hashable, Sendable {
+public enum IndexResponse: Hashable, Sendable {
     /// Row keys in ring order. Some of the rows may no longer exist or satisfy the condition.
     ///
     /// - isComplete: whether there are no further matches.
     /// - horizon: for a nearest-neighbor search, the distance (as `NearVector` measures it) up to which no row was
     ///   omitted.
-    case places([IndexPlace], isComplete: Bool, horizon: Float = .infinity)
-    /// For `TextSearch.Goal.best`: the best-ranked rows of each searched source (`RankedPlace.best`).
-    case ranked([RankedPlace])
+    case places([IndexedRowKey], isComplete: Bool, horizon: Float = .infinity)
+    /// For `TextSearch.Goal.best`: the best-ranked rows of each searched source (`RankedRowKey.best`).
+    case ranked([RankedRowKey])
     case statistics(TextStatistics)
     /// A table scan is cheaper because there are too many matches, or the node does not know the index.
     case tooMany

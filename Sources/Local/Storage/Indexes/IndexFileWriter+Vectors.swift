@@ -12,7 +12,7 @@ extension IndexFileWriter {
         let isNormal: Bool = index.target.similarity == .cosine
         var sorter = VectorSorter(lists, form)
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexingTurn(self, file)
+        var turn = IndexBuildPacer(self, file)
         var numbers: [Float] = []
         while true {
             let step: ReadCursor.Step = try cursor.step()
@@ -23,10 +23,10 @@ extension IndexFileWriter {
             {
                 numbers.removeAll(keepingCapacity: true)
                 VectorMath.append(value, isNormal: isNormal, to: &numbers)
-                sorter.add(numbers, at: index.target.place(of: cursor))
+                sorter.add(numbers, at: index.target.rowKey(of: cursor))
             }
-            guard turn.isOver() else { continue }
-            try await turn.end()
+            guard turn.shouldYield() else { continue }
+            try await turn.throttleAndYield()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
             runs.append(try await write(&sorter, hasCentres: false, as: runName(runs.count)))
         }
@@ -48,7 +48,7 @@ extension IndexFileWriter {
         var dimension = 0
         var seenCount = 0
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexingTurn(self, file)
+        var turn = IndexBuildPacer(self, file)
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
@@ -61,10 +61,10 @@ extension IndexFileWriter {
                 }
                 seenCount += 1
             }
-            if turn.isOver() { try await turn.end() }
+            if turn.shouldYield() { try await turn.throttleAndYield() }
         }
         if sample.isEmpty {
-            return (VectorLists(dimension: dimension, centres: Array(repeating: 0, count: dimension)), .numbers)
+            return (VectorLists(dimension: dimension, centres: Array(repeating: 0, count: dimension)), .exact)
         }
         let lists: VectorLists = await VectorLists(
             of: sample, dimension: dimension, count: VectorLists.count(of: seenCount), seed: generation ^ index.id)
@@ -80,15 +80,15 @@ extension IndexFileWriter {
         return try await write(as: name) { (writer) throws(StorageError) in
             if hasCentres {
                 var centres: VectorSorter.Groups = (0..<lists.count).map { list in
-                    (VectorEntries.centrePlace(list), VectorMath.value(lists.centre(list)))
+                    (VectorEntries.centroidKey(list), VectorMath.value(lists.centroid(list)))
                 }
                 // An index file is never empty.
-                if centres.isEmpty { centres = [(IndexPlace.none, [])] }
-                try IndexFileWriter.add(centres, under: VectorEntries.centres, to: writer)
+                if centres.isEmpty { centres = [(IndexedRowKey.none, [])] }
+                try IndexFileWriter.add(centres, under: VectorEntries.centroidsTerm, to: writer)
             }
             for (list, groups) in groups.enumerated() where !groups.isEmpty {
                 try IndexFileWriter.add(groups, under: VectorEntries.term(ofList: list), to: writer)
-                try await takeTurns(writer)
+                try await drainAndYield(writer)
             }
         }
     }

@@ -7,7 +7,7 @@ struct IndexFileWriter {
     /// The memory that entries may use before they are spilled to a temporary file.
     static let sortedByteCount = 32 << 20
     /// The number of rows processed between yields to other tasks on the event loop.
-    static let rowsPerTurn = 128
+    static let rowsPerYield = 128
 
     let shard: ShardStore
     let table: TableStore
@@ -20,7 +20,7 @@ struct IndexFileWriter {
 
     /// Writes the in-memory entries of the memtable that was flushed to the SSTable.
     func write(_ entries: MemtableIndex) async throws(StorageError) -> SSTable {
-        try await write(PlaceRunCursor(entries.runs))
+        try await write(IndexRunCursor(entries.runs))
     }
 
     /// Merges the index files of the compacted SSTables.
@@ -44,29 +44,29 @@ struct IndexFileWriter {
     }
 
     private func sort(_ file: SSTable, _ runs: inout [SSTable]) async throws(StorageError) -> SSTable {
-        var sorter = PlaceRuns()
-        var work: TermWork = TermWork()
+        var sorter = IndexRunSet()
+        var work: TermWorkBudget = TermWorkBudget()
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexingTurn(self, file)
+        var turn = IndexBuildPacer(self, file)
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
             if step == .blocked { try await cursor.load() }
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
             if !terms.isEmpty {
-                let place: [UInt8] = index.target.place(of: cursor)
+                let place: [UInt8] = index.target.rowKey(of: cursor)
                 for term in terms { sorter.add(term, place) }
             }
-            if work.endsTurn(cursor, at: step) { await Task.yield() }
-            guard turn.isOver() else { continue }
-            try await turn.end()
+            if work.shouldYield(cursor, at: step) { await Task.yield() }
+            guard turn.shouldYield() else { continue }
+            try await turn.throttleAndYield()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
-            runs.append(try await write(PlaceRunCursor(sorter.all()), as: runName(runs.count)))
-            sorter = PlaceRuns()
+            runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
+            sorter = IndexRunSet()
         }
-        if runs.isEmpty { return try await write(PlaceRunCursor(sorter.all())) }
+        if runs.isEmpty { return try await write(IndexRunCursor(sorter.all())) }
         var cursors: [any SourceCursor] = runs.map { $0.makeCursor(ReadCommand(partitions: .all), cache: nil) }
-        cursors.append(PlaceRunCursor(sorter.all()))
+        cursors.append(IndexRunCursor(sorter.all()))
         return try await write(merging: cursors, as: name)
     }
 
@@ -111,15 +111,15 @@ struct IndexFileWriter {
         return try await SSTable.open(path: shard.directory.folder + "/" + name, disk: shard.host.disk)
     }
 
-    private func write(_ entries: PlaceRunCursor, as name: String? = nil) async throws(StorageError) -> SSTable {
+    private func write(_ entries: IndexRunCursor, as name: String? = nil) async throws(StorageError) -> SSTable {
         try await write(as: name ?? self.name) { (writer) throws(StorageError) in
             var rowCount = 0
             var hasPartition: Bool = entries.nextPartition() == .ready
             // An index file is never empty. The empty term sorts first, and may also occur among the entries.
             writer.beginPartition(IndexTerm.empty)
-            let none: [UInt8] = IndexPlace.none
+            let none: [UInt8] = IndexedRowKey.none
             try none.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
-                try writer.addRow(clustering: place, row: PlaceRunCursor.presence)
+                try writer.addRow(clustering: place, row: IndexRunCursor.markerOnlyRow)
             }
             if !hasPartition || !entries.key.elementsEqual(IndexTerm.empty) { writer.endPartition() }
             while hasPartition {
@@ -129,10 +129,10 @@ struct IndexFileWriter {
                 while entries.nextRow() == .ready {
                     rowCount += 1
                     #if PLANTS
-                    if Plant.isOn(.loseIndexEntries), rowCount % 3 == 2 { continue }
+                    if InjectedBug.isEnabled(.loseIndexEntries), rowCount % 3 == 2 { continue }
                     #endif
                     try writer.addRow(clustering: entries.clustering, row: entries.row)
-                    if rowCount % IndexFileWriter.rowsPerTurn == 0 { try await takeTurns(writer) }
+                    if rowCount % IndexFileWriter.rowsPerYield == 0 { try await drainAndYield(writer) }
                 }
                 writer.endPartition()
                 hasPartition = entries.nextPartition() == .ready
@@ -141,7 +141,7 @@ struct IndexFileWriter {
     }
 
     /// Drains the writer's buffer if necessary and yields to other tasks on the event loop.
-    func takeTurns(_ writer: SSTableWriter) async throws(StorageError) {
+    func drainAndYield(_ writer: SSTableWriter) async throws(StorageError) {
         if shard.isClosed { throw .closed }
         if writer.needsDrain { try await writer.drain() }
         await Task.yield()
@@ -160,9 +160,9 @@ struct IndexFileWriter {
                     isInTerm = false
                 case .end: return
                 case .ready where isInTerm:
-                    try writer.addRow(clustering: merge.place, row: merge.row)
+                    try writer.addRow(clustering: merge.rowKey, row: merge.row)
                     rowCount += 1
-                    if rowCount % IndexFileWriter.rowsPerTurn == 0 { try await takeTurns(writer) }
+                    if rowCount % IndexFileWriter.rowsPerYield == 0 { try await drainAndYield(writer) }
                 case .ready:
                     writer.beginPartition(token: merge.token, key: merge.key, deletion: .none)
                     isInTerm = true
@@ -173,7 +173,7 @@ struct IndexFileWriter {
 }
 
 /// Yields periodically and applies the throttle while an SSTable is read to build an index.
-struct IndexingTurn {
+struct IndexBuildPacer {
     private let writer: IndexFileWriter
     private let byteCountPerRow: Int
     private var rowCount = 0
@@ -186,35 +186,35 @@ struct IndexingTurn {
     /// Counts a cursor step and returns whether it is time to yield.
     ///
     /// Hot: once per row.
-    mutating func isOver() -> Bool {
+    mutating func shouldYield() -> Bool {
         rowCount += 1
-        return rowCount % IndexFileWriter.rowsPerTurn == 0
+        return rowCount % IndexFileWriter.rowsPerYield == 0
     }
 
-    func end() async throws(StorageError) {
+    func throttleAndYield() async throws(StorageError) {
         if writer.shard.isClosed { throw .closed }
         if let throttle = writer.throttle {
-            try await throttle.spend(byteCountPerRow * IndexFileWriter.rowsPerTurn)
+            try await throttle.spend(byteCountPerRow * IndexFileWriter.rowsPerYield)
         }
         await Task.yield()
     }
 }
 
 /// Triggers an early yield for large rows, since the cost of computing terms grows with row size.
-struct TermWork {
+struct TermWorkBudget {
     /// Row bytes plus term comparisons. This is a few milliseconds of text analysis.
-    static let unitsPerTurn: Int = 32_768
+    static let unitsPerYield: Int = 32_768
 
     private var unitCount: Int = 0
 
     /// Counts the work for the cursor's current step and returns whether it is time to yield.
-    mutating func endsTurn(_ cursor: ReadCursor, at step: ReadCursor.Step, comparisonCount: Int = 0) -> Bool {
+    mutating func shouldYield(_ cursor: ReadCursor, at step: ReadCursor.Step, comparisonCount: Int = 0) -> Bool {
         switch step {
         case .partition: unitCount += cursor.key.count + cursor.staticRow.count + comparisonCount
         case .row: unitCount += cursor.clustering.count + cursor.row.count + comparisonCount
         case .end, .blocked: break
         }
-        guard unitCount >= TermWork.unitsPerTurn else { return false }
+        guard unitCount >= TermWorkBudget.unitsPerYield else { return false }
         unitCount = 0
         return true
     }
@@ -253,11 +253,11 @@ extension IndexTarget {
     }
 
     /// Returns the encoded row key for the cursor's position.
-    func place(of cursor: ReadCursor) -> [UInt8] {
+    func rowKey(of cursor: ReadCursor) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         let clustering: UnsafeRawBufferPointer =
             namesPartitions ? UnsafeRawBufferPointer(start: nil, count: 0) : cursor.clustering
-        IndexPlace.write(cursor.token, cursor.key, clustering, to: &writer)
+        IndexedRowKey.write(cursor.token, cursor.key, clustering, to: &writer)
         return writer.array()
     }
 }

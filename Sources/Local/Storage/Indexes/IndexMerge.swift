@@ -2,12 +2,12 @@ import DataModel
 
 /// Merges the files of one index. Unlike table data, they have no tombstones, and rows with equal keys are identical.
 struct IndexMerge {
-    private enum Step { case wanted, reached, ended }
+    private enum Step { case needsAdvance, reached, ended }
 
     private struct Source {
         let cursor: any SourceCursor
-        var term: Step = .wanted
-        var row: Step = .wanted
+        var term: Step = .needsAdvance
+        var row: Step = .needsAdvance
     }
 
     private var sources: [Source]
@@ -24,7 +24,7 @@ struct IndexMerge {
 
     var token: Token { sources[current].cursor.token }
     var key: UnsafeRawBufferPointer { sources[current].cursor.key }
-    var place: UnsafeRawBufferPointer { sources[current].cursor.clustering }
+    var rowKey: UnsafeRawBufferPointer { sources[current].cursor.clustering }
     var row: UnsafeRawBufferPointer { sources[current].cursor.row }
 
     /// Loads the missing block. Call it after `.blocked`.
@@ -32,12 +32,12 @@ struct IndexMerge {
 
     /// Advances to the next term. All rows of the previous term must have been read.
     mutating func nextTerm() throws(StorageError) -> SourceStep {
-        for index in active { sources[index].term = .wanted }
+        for index in active { sources[index].term = .needsAdvance }
         active.removeAll(keepingCapacity: true)
         for index in sources.indices {
-            if sources[index].term == .wanted {
+            if sources[index].term == .needsAdvance {
                 switch try sources[index].cursor.nextPartition() {
-                case .ready: (sources[index].term, sources[index].row) = (.reached, .wanted)
+                case .ready: (sources[index].term, sources[index].row) = (.reached, .needsAdvance)
                 case .end: sources[index].term = .ended
                 case .blocked:
                     blocked = sources[index].cursor
@@ -65,7 +65,7 @@ struct IndexMerge {
     mutating func nextRow() throws(StorageError) -> SourceStep {
         var first = -1
         for index in active {
-            if sources[index].row == .wanted {
+            if sources[index].row == .needsAdvance {
                 switch try sources[index].cursor.nextRow() {
                 case .ready: sources[index].row = .reached
                 case .end: sources[index].row = .ended
@@ -79,12 +79,12 @@ struct IndexMerge {
                 first < 0
                 ? -1 : ByteOrder.compare(sources[index].cursor.clustering, sources[first].cursor.clustering)
             // Skip duplicates.
-            if order == 0 { sources[index].row = .wanted }
+            if order == 0 { sources[index].row = .needsAdvance }
             if order < 0 { first = index }
         }
         guard first >= 0 else { return .end }
         current = first
-        sources[first].row = .wanted
+        sources[first].row = .needsAdvance
         return .ready
     }
 }

@@ -7,7 +7,7 @@ package struct IndexTarget: Sendable {
         /// One column of a composite partition key.
         case partitionKey(position: Int, count: Int)
         /// The encodings and sort orders of the clustering columns up to and including the indexed one.
-        case clustering([(form: ComparableForm, isDescending: Bool)])
+        case clustering([(form: ByteComparableEncoding, isDescending: Bool)])
         case cells(column: UInt16)
     }
 
@@ -25,9 +25,9 @@ package struct IndexTarget: Sendable {
     let source: Source
     let piece: Piece
     /// The encoding of the indexed value. For map entries, that of the entry's value.
-    package let form: ComparableForm
+    package let form: ByteComparableEncoding
     /// The encoding of a map entry's key.
-    package let keyForm: ComparableForm?
+    package let keyForm: ByteComparableEncoding?
     package let analysis: TextAnalysis?
     /// Set for a full-text index, which stores posting lists instead of terms with row keys.
     package let analyzers: IndexAnalyzers?
@@ -69,12 +69,12 @@ package struct IndexTarget: Sendable {
         case .partitionKey: source = .partitionKey(position: column.position, count: table.partitionKey.count)
         case .clustering:
             source = .clustering(
-                table.clustering.prefix(column.position + 1).map { (ComparableForm($0.type), $0.isDescending) })
+                table.clustering.prefix(column.position + 1).map { (ByteComparableEncoding($0.type), $0.isDescending) })
         case .static, .regular: source = .cells(column: column.id)
         }
         self.piece = piece
-        self.form = ComparableForm(type)
-        self.keyForm = keyType.map { ComparableForm($0) }
+        self.form = ByteComparableEncoding(type)
+        self.keyForm = keyType.map { ByteComparableEncoding($0) }
         self.isStatic = column.kind == .static
         var hasVectors: Bool = false
         if case .vector(.float, _) = type, index.family == .attached { hasVectors = true }
@@ -103,7 +103,7 @@ package struct IndexTarget: Sendable {
     }
 
     /// Whether the entries are terms with row keys, which can be flushed from memory and merged.
-    var hasPlaces: Bool { similarity == nil && analyzers == nil }
+    var hasTermEntries: Bool { similarity == nil && analyzers == nil }
 
     /// The column whose cells are indexed. Nil for primary key columns.
     package var column: UInt16? {
@@ -149,7 +149,7 @@ package struct IndexTarget: Sendable {
     }
 
     private func keyTerms(
-        _ clustering: RawSpan, _ columns: [(form: ComparableForm, isDescending: Bool)]
+        _ clustering: RawSpan, _ columns: [(form: ByteComparableEncoding, isDescending: Bool)]
     ) throws(DecodingError) -> [[UInt8]] {
         guard let last = columns.last else { return [] }
         var reader = ByteReader(clustering)
@@ -183,7 +183,7 @@ package struct IndexTarget: Sendable {
             switch piece {
             case .value: found += terms(of: [UInt8](copying: value))
             case .path where analysis == nil && !form.hasUnorderedParts:
-                found.append(IndexTerm.cut([UInt8](copying: path)[...]))
+                found.append(IndexTerm.truncated([UInt8](copying: path)[...]))
             case .path:
                 var reader = ByteReader(path)
                 var element = ByteWriter(capacity: 32)
@@ -206,7 +206,7 @@ package struct IndexTarget: Sendable {
                 guard (try? ComparableEncoder.append(value, form: form, descending: false, to: &writer)) != nil else {
                     continue
                 }
-                found.append(IndexTerm.cut(writer.array()[...]))
+                found.append(IndexTerm.truncated(writer.array()[...]))
             }
         }
         return found

@@ -8,10 +8,10 @@ import Primitives
 final class MemtableIndex: @unchecked Sendable {
     let id: UInt64
     let target: IndexTarget
-    private var places = PlaceRuns()
-    /// Used instead of `places` by a vector index.
+    private var termRuns = IndexRunSet()
+    /// Used instead of `termRuns` by a vector index.
     private(set) var vectors = VectorBatch()
-    /// Used instead of `places` by a full-text index.
+    /// Used instead of `termRuns` by a full-text index.
     private(set) var texts: MemorySegment?
     private var isClustering: Bool = false
     private var term = ByteWriter(capacity: 64)
@@ -23,16 +23,16 @@ final class MemtableIndex: @unchecked Sendable {
     }
 
     /// Moves the entries out of `other`, which has an earlier target of the same index.
-    func takeEntries(of other: MemtableIndex) {
-        swap(&places, &other.places)
+    func moveEntries(of other: MemtableIndex) {
+        swap(&termRuns, &other.termRuns)
         swap(&vectors, &other.vectors)
         swap(&texts, &other.texts)
     }
 
-    var byteCount: Int { places.byteCount &+ vectors.byteCount &+ (texts?.byteCount ?? 0) }
+    var byteCount: Int { termRuns.byteCount &+ vectors.byteCount &+ (texts?.byteCount ?? 0) }
 
     /// The terms and row keys added so far.
-    var runs: [PlaceRun] { places.all() }
+    var runs: [IndexRun] { termRuns.all() }
 
     /// Clusters the recent vectors in the background if there are enough. Only searches call it, so bulk loads pay
     /// nothing.
@@ -54,12 +54,12 @@ final class MemtableIndex: @unchecked Sendable {
         if target.namesPartitions {
             let none: [UInt8] = []
             MemtableIndex.write(token, key, none.span.bytes, to: &place)
-            if !target.hasPlaces { return try addValue(of: reader.staticRow, place) }
+            if !target.hasTermEntries { return try addValue(of: reader.staticRow, place) }
             return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: place)
         }
         while let row = try reader.nextRow() {
             MemtableIndex.write(token, key, row.clustering, to: &place)
-            if !target.hasPlaces {
+            if !target.hasTermEntries {
                 try addValue(of: row.body, place)
             } else {
                 add(try target.rowTerms(clustering: row.clustering, row: row.body), at: place)
@@ -70,7 +70,7 @@ final class MemtableIndex: @unchecked Sendable {
     private static func write(_ token: Token, _ key: RawSpan, _ clustering: RawSpan, to place: inout ByteWriter) {
         place.removeAll()
         key.withUnsafeBytes { key in
-            clustering.withUnsafeBytes { IndexPlace.write(token, key, $0, to: &place) }
+            clustering.withUnsafeBytes { IndexedRowKey.write(token, key, $0, to: &place) }
         }
     }
 
@@ -83,18 +83,18 @@ final class MemtableIndex: @unchecked Sendable {
         guard target.writeTerm(of: value, to: &term) else { return }
         let count: Int = min(term.count, IndexTerm.byteLimit + 1)
         place.withUnsafeBytes { place in
-            term.withUnsafeBytes { places.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), place) }
+            term.withUnsafeBytes { termRuns.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), place) }
         }
     }
 
     private func add(_ terms: [[UInt8]], at place: borrowing ByteWriter) {
         for term in terms {
-            place.withUnsafeBytes { place in term.withUnsafeBytes { places.add($0, place) } }
+            place.withUnsafeBytes { place in term.withUnsafeBytes { termRuns.add($0, place) } }
         }
     }
 
     func add(_ terms: [[UInt8]], at place: [UInt8]) {
-        for term in terms { places.add(term, place) }
+        for term in terms { termRuns.add(term, place) }
     }
 
     private func addValue(of row: RawSpan, _ place: borrowing ByteWriter) throws(DecodingError) {
@@ -128,12 +128,12 @@ struct MemtableIndexes {
 
     /// Switches to the current targets of the table's indexes. New indexes are not added. Dropped ones are removed,
     /// because their targets could not decode a user-defined type that gains a field.
-    mutating func takeTargets(of indexes: [TableIndex]) {
+    mutating func updateTargets(of indexes: [TableIndex]) {
         self = MemtableIndexes(
             all: all.compactMap { old -> MemtableIndex? in
                 guard let index = indexes.first(where: { $0.id == old.id }) else { return nil }
                 let renewed = MemtableIndex(index)
-                renewed.takeEntries(of: old)
+                renewed.moveEntries(of: old)
                 return renewed
             })
     }
@@ -156,7 +156,7 @@ struct MemtableIndexes {
         for index in others { try index.add(unsafe RawSpan(_unsafeBytes: mutation), &place) }
         guard !plain.isEmpty else { return }
         place.removeAll()
-        IndexPlace.write(row.token, row.key, row.clustering, to: &place)
+        IndexedRowKey.write(row.token, row.key, row.clustering, to: &place)
         let body: RawSpan = unsafe RawSpan(_unsafeBytes: row.body)
         var reader = try RowReader(body)
         var next = 0

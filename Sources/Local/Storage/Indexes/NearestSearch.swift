@@ -13,20 +13,20 @@ struct NearestSearch {
     }
 
     /// The number of vectors examined between yields to other tasks on the event loop.
-    private static let vectorsInATurn = 8_192
+    private static let vectorsPerYield = 8_192
     /// The number of rows read between yields.
-    private static let rowsInATurn = 64
+    private static let rowsPerYield = 64
     /// Probing stops after this many consecutive unproductive lists: at least `least`, and 1/`share` of all lists.
-    private static let patience: (least: Int, share: Int) = (12, 24)
+    private static let idleListLimit: (least: Int, share: Int) = (12, 24)
     /// A list whose vectors are all `factor` times farther than the results belongs to another cluster, and the
     /// following lists probably do too. It counts as `weight` unproductive lists. Its centroid must also be `factor`
     /// times farther than the first one, because a source with no list for the query's cluster scatters the neighbors
     /// over other lists.
     private static let remote: (factor: Float, weight: Int) = (1.5, 4)
     /// The minimum number of candidates to keep, so that a search does not stop too early.
-    private static let leastKept = 32
+    private static let minimumCandidateCount = 32
     /// The maximum number of candidates to keep when the search is widened because the nearest are obsolete.
-    private static let mostKept = 32_768
+    private static let maximumCandidateCount = 32_768
     /// The absolute rounding error tolerated in a cosine.
     private static let cosineError: Float = 1e-6
     /// The relative rounding error tolerated in any distance.
@@ -36,9 +36,9 @@ struct NearestSearch {
     private let table: TableStore
     private let cache: BlockCache
     private let view: IndexView
-    private let sought: SoughtVector
-    private var found: NearestPlaces
-    private let placeLimit: Int
+    private let queryVector: QueryVector
+    private var found: NearestNeighbors
+    private let resultLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
     /// The smallest distance among the rejected quantized vectors of the current list.
@@ -48,7 +48,7 @@ struct NearestSearch {
 
     /// The largest relative quantization error tolerated in a distance from an index file. Dot products do not approach
     /// zero for nearby vectors, and vary much less than other distances.
-    private var tolerance: Float { sought.similarity == .dotProduct ? 0.0005 : 0.01 }
+    private var tolerance: Float { queryVector.similarity == .dotProduct ? 0.0005 : 0.01 }
 
     /// Returns nil if the distance to `vector` is undefined.
     private init?(_ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore) {
@@ -57,32 +57,32 @@ struct NearestSearch {
         self.table = table
         self.cache = table.shard.cache
         self.view = table.indexView(index, ReadCommand(partitions: command.partitions))
-        self.sought = SoughtVector(vector, similarity)
+        self.queryVector = QueryVector(vector, similarity)
         let slice = ClusteringSlice(
-            start: IndexPlace.bound(command.partitions.start), end: IndexPlace.bound(command.partitions.end))
+            start: IndexedRowKey.bound(command.partitions.start), end: IndexedRowKey.bound(command.partitions.end))
         // A row appears at most once per file.
         let hasDoubles: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
-        self.placeLimit = max(1, min(command.placeLimit, NearestSearch.mostKept))
-        let keptCount: Int = placeLimit + (hasDoubles ? placeLimit / 4 : 0)
-        self.found = NearestPlaces(limit: max(NearestSearch.leastKept, keptCount), in: slice, hasDoubles: hasDoubles)
+        self.resultLimit = max(1, min(command.placeLimit, NearestSearch.maximumCandidateCount))
+        let keptCount: Int = resultLimit + (hasDoubles ? resultLimit / 4 : 0)
+        self.found = NearestNeighbors(limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDoubles: hasDoubles)
         self.entryLimit = command.entryLimit
     }
 
     /// Runs the search, and retries with more candidates while too many of the nearest are obsolete.
     static func answer(
         _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore
-    ) async throws(StorageError) -> IndexAnswer {
+    ) async throws(StorageError) -> IndexResponse {
         var wider: IndexCommand = command
         while var search = NearestSearch(wider, vector, index, table) {
             if let answer = try await search.run(wanting: max(1, command.placeLimit)) { return answer }
-            guard search.placeLimit < mostKept else { break }
+            guard search.resultLimit < maximumCandidateCount else { break }
             wider.placeLimit = 4 * search.found.limit
         }
         return .tooMany
     }
 
     /// Returns nil if too few of the candidates are current.
-    private mutating func run(wanting count: Int) async throws(StorageError) -> IndexAnswer? {
+    private mutating func run(wanting count: Int) async throws(StorageError) -> IndexResponse? {
         for (generation, entries, _) in view.files {
             try await search(.file(entries), try await index.lists(of: generation, entries, cache))
         }
@@ -91,11 +91,11 @@ struct NearestSearch {
             await search(vectors)
         }
         guard try await searchRows() else { return .notReady }
-        let entries: [NearPlace] = try found.nearest()
-        guard found.hasDoubles else { return answer(entries, count, isCut: found.isCut) }
-        var current: [NearPlace] = []
+        let entries: [NeighborCandidate] = try found.nearest()
+        guard found.hasDuplicates else { return answer(entries, count, isCut: found.isTruncated) }
+        var current: [NeighborCandidate] = []
         for (number, entry) in entries.enumerated() {
-            if number % NearestSearch.rowsInATurn == NearestSearch.rowsInATurn - 1 { await Task.yield() }
+            if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await Task.yield() }
             if let distance = try await currentDistance(of: entry.place) {
                 let before: Int = current.lastIndex { $0.distance <= distance } ?? -1
                 current.insert((distance, entry.place), at: before + 1)
@@ -105,15 +105,15 @@ struct NearestSearch {
             let isLast: Bool = number == entries.count - 1
             let bound: Float = entry.distance + (isLast ? allowance(at: entry.distance) : 0)
             if current.count >= count, current[count - 1].distance <= bound {
-                return answer(current, count, isCut: found.isCut || !isLast)
+                return answer(current, count, isCut: found.isTruncated || !isLast)
             }
         }
-        return found.isCut ? nil : answer(current, count, isCut: false)
+        return found.isTruncated ? nil : answer(current, count, isCut: false)
     }
 
     /// Returns the `count` nearest row keys, in ring order.
-    private func answer(_ nearest: [NearPlace], _ count: Int, isCut: Bool) -> IndexAnswer {
-        let places: [(bytes: [UInt8], place: IndexPlace)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
+    private func answer(_ nearest: [NeighborCandidate], _ count: Int, isCut: Bool) -> IndexResponse {
+        let places: [(bytes: [UInt8], place: IndexedRowKey)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
         let isComplete: Bool = !isCut && nearest.count <= count
         return .places(
             places.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.place),
@@ -125,18 +125,18 @@ struct NearestSearch {
         guard let last, last.isFinite else { return .infinity }
         let distance: Float = last + allowance(at: last)
         // For the cosine, the index measures 2(1 − cos) and `NearVector` 1 − cos.
-        return sought.similarity == .cosine ? distance / 2 + NearestSearch.cosineError : distance
+        return queryVector.similarity == .cosine ? distance / 2 + NearestSearch.cosineError : distance
     }
 
     /// How much a true distance may exceed the indexed one. A fixed ratio would be too large for a query that is far
     /// from all vectors: their distances differ less, so overwritten vectors would be mistaken for current ones.
     private func allowance(at distance: Float) -> Float {
-        let quantisation: Float = sought.quantisationError(at: distance, step: largestStep)
+        let quantisation: Float = queryVector.quantizationError(at: distance, step: largestStep)
         return min(abs(distance) * tolerance, abs(distance) * NearestSearch.roundingError + quantisation)
     }
 
     /// Returns the distance to the row's current vector, or nil if it has none.
-    private func currentDistance(of place: IndexPlace) async throws(StorageError) -> Float? {
+    private func currentDistance(of place: IndexedRowKey) async throws(StorageError) -> Float? {
         let cursor: ReadCursor = table.unmeteredCursor(
             ReadCommand(
                 partitions: .one(token: place.token, key: place.key),
@@ -158,26 +158,26 @@ struct NearestSearch {
     private func distance(
         of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
     ) throws(StorageError) -> Float? {
-        guard let value = try index.target.value(of: cursor, at: step), value.count == sought.numbers.count * 4
+        guard let value = try index.target.value(of: cursor, at: step), value.count == queryVector.numbers.count * 4
         else { return nil }
         numbers.removeAll(keepingCapacity: true)
-        VectorMath.append(value, isNormal: sought.similarity == .cosine, to: &numbers)
-        return numbers.withUnsafeBytes { $0.baseAddress.map { sought.distance(to: $0) } ?? .infinity }
+        VectorMath.append(value, isNormal: queryVector.similarity == .cosine, to: &numbers)
+        return numbers.withUnsafeBytes { $0.baseAddress.map { queryVector.distance(to: $0) } ?? .infinity }
     }
 
     /// Counts examined vectors and yields periodically.
     private mutating func count(_ vectorCount: Int) async {
-        let turns: Int = seenCount / NearestSearch.vectorsInATurn
+        let turns: Int = seenCount / NearestSearch.vectorsPerYield
         seenCount += vectorCount
-        if seenCount / NearestSearch.vectorsInATurn > turns { await Task.yield() }
+        if seenCount / NearestSearch.vectorsPerYield > turns { await Task.yield() }
     }
 
     private mutating func search(_ vectors: VectorBatch) async {
-        guard vectors.dimension == sought.numbers.count else { return }
-        let sought: SoughtVector = self.sought
+        guard vectors.dimension == queryVector.numbers.count else { return }
+        let sought: QueryVector = self.queryVector
         for chunk in vectors.unclustered {
             let distances: [Float] = sought.distances(to: chunk.numbers)
-            for (index, distance) in distances.enumerated() where found.wants(distance) {
+            for (index, distance) in distances.enumerated() where found.accepts(distance) {
                 _ = chunk.places[index].withUnsafeBytes { found.add(distance, $0) }
             }
             await count(chunk.places.count)
@@ -185,32 +185,32 @@ struct NearestSearch {
     }
 
     private mutating func search(_ source: Source, _ lists: VectorLists) async throws(StorageError) {
-        guard lists.dimension == sought.numbers.count else { return }
+        guard lists.dimension == queryVector.numbers.count else { return }
         var searched: Set<Int> = []
-        try await search(source, lists, by: sought, &searched)
+        try await search(source, lists, by: queryVector, &searched)
         // The largest dot products are far out in the query's direction. But a vector is in the list of its nearest
         // centroid, which for a rare vector is a short one. The query's magnitude says nothing about that of the stored
         // vectors.
-        guard sought.similarity == .dotProduct, searched.count < lists.count else { return }
-        let scale: Float = lists.medianLength / VectorLists.length(of: sought.numbers)
+        guard queryVector.similarity == .dotProduct, searched.count < lists.count else { return }
+        let scale: Float = lists.medianLength / VectorLists.length(of: queryVector.numbers)
         guard scale.isFinite else { return }
-        let guide: SoughtVector = SoughtVector(VectorMath.value(sought.numbers.map { $0 * scale }), .euclidean)
+        let guide: QueryVector = QueryVector(VectorMath.value(queryVector.numbers.map { $0 * scale }), .euclidean)
         try await search(source, lists, by: guide, &searched)
     }
 
     /// Probes the lists not yet in `searched` by distance from `guide`, until they stop yielding nearer vectors.
     private mutating func search(
-        _ source: Source, _ lists: VectorLists, by guide: SoughtVector, _ searched: inout Set<Int>
+        _ source: Source, _ lists: VectorLists, by guide: QueryVector, _ searched: inout Set<Int>
     ) async throws(StorageError) {
-        let patience: Int = max(NearestSearch.patience.least, lists.count / NearestSearch.patience.share)
-        let distances: [Float] = guide.distances(to: lists.centres)
+        let patience: Int = max(NearestSearch.idleListLimit.least, lists.count / NearestSearch.idleListLimit.share)
+        let distances: [Float] = guide.distances(to: lists.centroids)
         let remoteCentre: Float = (distances.min() ?? 0) * NearestSearch.remote.factor
         var (idleCount, remoteCount): (Int, Int) = (0, 0)
         for (number, list) in ListOrder(distances).enumerated() {
             leastInList = .infinity
             var isNearer: Bool = false
             if searched.insert(list).inserted {
-                let difference: SoughtDifference = sought.from(lists.centre(list))
+                let difference: QueryResidual = queryVector.residual(lists.centroid(list))
                 switch source {
                 case .file(let entries): isNearer = try await search(entries, list, difference)
                 case .memory(let cluster): isNearer = await search(cluster.groups[list], difference)
@@ -220,28 +220,28 @@ struct NearestSearch {
             let isRemote: Bool =
                 leastInList.isFinite && leastInList > found.bound * NearestSearch.remote.factor
                 && distances[list] > remoteCentre
-            remoteCount = isRemote && !isNearer && sought.similarity != .dotProduct ? remoteCount + 1 : 0
+            remoteCount = isRemote && !isNearer && queryVector.similarity != .dotProduct ? remoteCount + 1 : 0
             let weighed: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // In unclustered data, neighbors are spread over many lists. The later the last hit, the longer the
             // expected gaps.
             if weighed >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
-                found.isCut = true
+                found.isTruncated = true
                 return
             }
         }
     }
 
     /// Returns whether the list contained a vector that is among the nearest so far.
-    private mutating func search(_ groups: [[UInt8]], _ difference: SoughtDifference) async -> Bool {
+    private mutating func search(_ groups: [[UInt8]], _ difference: QueryResidual) async -> Bool {
         var isNearer: Bool = false
         for bytes in groups {
             if bytes.withUnsafeBytes({ VectorGroup($0).map { search($0, difference) } }) == true { isNearer = true }
-            await count(bytes.count / sought.numbers.count)
+            await count(bytes.count / queryVector.numbers.count)
         }
         return isNearer
     }
 
-    private mutating func search(_ entries: SSTable, _ list: Int, _ difference: SoughtDifference)
+    private mutating func search(_ entries: SSTable, _ list: Int, _ difference: QueryResidual)
         async throws(StorageError) -> Bool
     {
         let term = IndexTerms.one(VectorEntries.term(ofList: list))
@@ -258,7 +258,7 @@ struct NearestSearch {
                     continue
                 }
                 let value: UnsafeRawBufferPointer = try IndexValue.value(of: cursor.row, in: entries)
-                guard let group = VectorGroup(value), group.dimension == sought.numbers.count else {
+                guard let group = VectorGroup(value), group.dimension == queryVector.numbers.count else {
                     throw .damaged(file: entries.path, offset: 0, reason: "a group of vectors is malformed")
                 }
                 if search(group, difference) { isNearer = true }
@@ -268,22 +268,22 @@ struct NearestSearch {
     }
 
     /// Hot: runs over all vectors of the probed lists.
-    private mutating func search(_ group: VectorGroup, _ difference: SoughtDifference) -> Bool {
+    private mutating func search(_ group: VectorGroup, _ difference: QueryResidual) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
-        if group.form == .steps {
+        if group.form == .quantized {
             leastInList = min(leastInList, difference.append(group, within: found.bound, to: &nearer))
         } else {
             for index in 0..<group.count {
-                let distance: Float = group.numbers(index).map { sought.distance(to: $0) } ?? .infinity
+                let distance: Float = group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity
                 if distance <= found.bound { nearer.append((index, distance)) }
             }
         }
-        if nearer.count < group.count { found.isCut = true }
+        if nearer.count < group.count { found.isTruncated = true }
         if nearer.isEmpty { return false }
-        if group.form == .steps { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
+        if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false
         var next = 0
-        group.visitPlaces(nearer.map(\.index)) { _, place in
+        group.visitRowKeys(nearer.map(\.index)) { _, place in
             if found.add(nearer[next].distance, place) { isNearer = true }
             next += 1
         }
@@ -302,8 +302,8 @@ struct NearestSearch {
             if step == .blocked { try await cursor.load() }
             rowCount += 1
             if rowCount > entryLimit { return false }
-            if let distance = try distance(of: cursor, at: step, &numbers), found.wants(distance) {
-                _ = index.target.place(of: cursor).withUnsafeBytes { found.add(distance, $0) }
+            if let distance = try distance(of: cursor, at: step, &numbers), found.accepts(distance) {
+                _ = index.target.rowKey(of: cursor).withUnsafeBytes { found.add(distance, $0) }
             }
             await count(1)
         }

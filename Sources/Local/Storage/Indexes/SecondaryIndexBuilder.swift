@@ -7,7 +7,7 @@ import Primitives
 /// `Sendable` is unchecked because every use is on the loop of its shard.
 final class SecondaryIndexBuilder: @unchecked Sendable {
     /// The delay before a failed index file is retried.
-    private static var retryPause: Duration { .seconds(10) }
+    private static var retryDelay: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
     /// The tables whose missing index files are to be built.
@@ -30,14 +30,14 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         mergedFrom inputs: [LiveSSTable] = [], throttle: ByteThrottle? = nil
     ) async {
         for index in table.indexes {
-            for file in files where index.files[file.generation] == nil && index.beginMaking(file.generation) {
-                defer { index.endMaking(file.generation) }
+            for file in files where index.files[file.generation] == nil && index.beginBuilding(file.generation) {
+                defer { index.endBuilding(file.generation) }
                 do throws(StorageError) {
                     let writer = IndexFileWriter(
                         shard: shard, table: table, index: index, generation: file.generation, throttle: throttle)
                     let made: SSTable
                     // Vector and full-text indexes are always built by reading the SSTable.
-                    if index.target.hasPlaces, let entries = memtable?.index(index.id) {
+                    if index.target.hasTermEntries, let entries = memtable?.index(index.id) {
                         made = try await writer.write(entries)
                     } else if let old = index.files(worthMerging: inputs, into: file),
                         let merged = try? await writer.merge(old)
@@ -53,7 +53,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                     }
                 } catch {
                     if !shard.isClosed {
-                        shard.health.report(.indexFailed(table: table.title, index: index.definition.name, error))
+                        shard.health.report(.indexFailed(table: table.displayName, index: index.definition.name, error))
                     }
                 }
             }
@@ -66,18 +66,18 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         if !indexQueue.contains(where: { $0 === table }) { indexQueue.append(table) }
         guard indexer == nil else { return }
         indexer = shard.host.background.run("build indexes", on: shard.loop) { [self, shard] in
-            await emptyIndexQueue()
+            await drainIndexQueue()
             indexer = nil
             withExtendedLifetime(shard) {}
         }
     }
 
     /// A failed file is retried after all others, so that a corrupt SSTable does not block other indexes.
-    private func emptyIndexQueue() async {
+    private func drainIndexQueue() async {
         while !shard.isClosed {
             let unfinished: [TableStore] = await indexQueuedTables()
             if unfinished.isEmpty || shard.isClosed { return }
-            do { try await shard.host.time.sleep(for: SecondaryIndexBuilder.retryPause) } catch { return }
+            do { try await shard.host.time.sleep(for: SecondaryIndexBuilder.retryDelay) } catch { return }
             indexQueue += unfinished.filter { table in !indexQueue.contains { $0 === table } }
         }
     }
@@ -126,7 +126,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                 do throws(StorageError) {
                     index.add(try await SSTable.open(path: path, disk: shard.host.disk), for: generation)
                 } catch {
-                    shard.health.report(.indexFailed(table: table.title, index: index.definition.name, error))
+                    shard.health.report(.indexFailed(table: table.displayName, index: index.definition.name, error))
                     try await shard.host.disk.remove(path)
                 }
             }
@@ -139,13 +139,13 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
     }
 
     /// Rebuilds an index file and replaces the existing one. Searches that are reading the old file continue.
-    func renew(_ index: TableIndex, for file: LiveSSTable, of table: TableStore) async throws(StorageError) {
+    func rebuild(_ index: TableIndex, for file: LiveSSTable, of table: TableStore) async throws(StorageError) {
         // A build of this file may be in progress, based on older state.
-        while !index.beginMaking(file.generation) {
+        while !index.beginBuilding(file.generation) {
             do { try await shard.host.time.sleep(for: .milliseconds(50)) } catch { throw .closed }
         }
         defer {
-            index.endMaking(file.generation)
+            index.endBuilding(file.generation)
             requestIndexing(table)
         }
         let writer = IndexFileWriter(shard: shard, table: table, index: index, generation: file.generation)
@@ -174,8 +174,8 @@ extension TableStore {
     fileprivate func nextToIndex(skipping failed: Set<IndexedFile>) -> (index: TableIndex, file: LiveSSTable)? {
         var next: (index: TableIndex, file: LiveSSTable)?
         for index in indexes {
-            for file in filesWithout(index)
-            where !index.isMaking(file.generation) && file.byteCount < next?.file.byteCount ?? .max {
+            for file in unindexedSSTables(index)
+            where !index.isBuilding(file.generation) && file.byteCount < next?.file.byteCount ?? .max {
                 if !failed.contains(IndexedFile(index: index.id, generation: file.generation)) { next = (index, file) }
             }
         }

@@ -42,7 +42,7 @@ extension StorageEngine {
             try await shard.maintenance.flusher.flush(table)
             for index in table.indexes where names.isEmpty || names.contains(index.definition.name) {
                 for file in table.sstables {
-                    try await shard.maintenance.indexBuilder.renew(index, for: file, of: table)
+                    try await shard.maintenance.indexBuilder.rebuild(index, for: file, of: table)
                 }
             }
         }
@@ -60,7 +60,7 @@ extension TableStore {
                 // One row of each file is the placeholder.
                 state.entryCount += max(0, file.statistics.rowCount - 1)
             }
-            let missing: [LiveSSTable] = filesWithout(index)
+            let missing: [LiveSSTable] = unindexedSSTables(index)
             state.missingFileCount = missing.count
             state.missingByteCount = missing.reduce(0) { $0 + $1.byteCount }
             states[index.definition.name] = state

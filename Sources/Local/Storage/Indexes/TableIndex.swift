@@ -14,7 +14,7 @@ final class TableIndex {
     /// Keyed by SSTable generation.
     private(set) var files: [UInt64: SSTable] = [:]
     /// Used only by a full-text index.
-    var copies: TextCopies = TextCopies()
+    var duplicates: DuplicateTextDetector = DuplicateTextDetector()
 
     init(_ column: ColumnIndex, of table: TableDefinition) {
         self.definition = column.index
@@ -33,19 +33,19 @@ final class TableIndex {
     }
 
     /// The generations of the SSTables whose index files are being built.
-    private var making: Set<UInt64> = []
+    private var generationsBeingBuilt: Set<UInt64> = []
 
-    func isMaking(_ generation: UInt64) -> Bool { making.contains(generation) }
+    func isBuilding(_ generation: UInt64) -> Bool { generationsBeingBuilt.contains(generation) }
 
-    /// Claims the build of an index file until `endMaking`. Returns false if it is already being built.
-    func beginMaking(_ generation: UInt64) -> Bool { making.insert(generation).inserted }
+    /// Claims the build of an index file until `endBuilding`. Returns false if it is already being built.
+    func beginBuilding(_ generation: UInt64) -> Bool { generationsBeingBuilt.insert(generation).inserted }
 
-    func endMaking(_ generation: UInt64) { making.remove(generation) }
+    func endBuilding(_ generation: UInt64) { generationsBeingBuilt.remove(generation) }
 
     /// Returns the index files of a compaction's inputs if they are worth merging. Returns nil for vector and full-text
     /// indexes, and if the compaction dropped many rows, whose stale entries would remain and cause useless reads.
     func files(worthMerging inputs: [LiveSSTable], into output: LiveSSTable) -> [SSTable]? {
-        guard !inputs.isEmpty, target.hasPlaces else { return nil }
+        guard !inputs.isEmpty, target.hasTermEntries else { return nil }
         let rowCount: Int = output.table.statistics.rowCount + output.table.statistics.partitionCount
         let mergedCount: Int = inputs.reduce(0) {
             $0 + $1.table.statistics.rowCount + $1.table.statistics.partitionCount
@@ -61,7 +61,7 @@ final class TableIndex {
     /// Returns an index file's vector lists, which are cached after the first read.
     func lists(of generation: UInt64, _ file: SSTable, _ cache: BlockCache) async throws(StorageError) -> VectorLists {
         if files[generation] === file, let known = lists[generation] { return known }
-        let term = IndexTerms.one(VectorEntries.centres)
+        let term = IndexTerms.one(VectorEntries.centroidsTerm)
         let cursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: term.partitions), cache: cache)], isReversed: false)
         var centres: [Float] = []
@@ -109,22 +109,22 @@ final class TableIndex {
 
 /// Index file names, which consist of the SSTable's generation and the index ID.
 enum IndexFileName {
-    static let ending = ".idx"
-    static let endingOfVectors = ".vec"
+    static let suffix = ".idx"
+    static let vectorSuffix = ".vec"
 
     static func file(_ generation: UInt64, _ index: UInt64, hasVectors: Bool) -> String {
-        "\(generation)-\(String(index, radix: 16))\(hasVectors ? endingOfVectors : ending)"
+        "\(generation)-\(String(index, radix: 16))\(hasVectors ? vectorSuffix : suffix)"
     }
 
     /// Returns nil if `name` is not the name of an index file.
     static func parts(of name: String) -> (generation: UInt64, index: UInt64)? {
         guard isFile(name) else { return nil }
-        let parts: [Substring] = name.dropLast(ending.utf8.count).split(separator: "-")
+        let parts: [Substring] = name.dropLast(suffix.utf8.count).split(separator: "-")
         guard parts.count == 2, let generation = UInt64(parts[0]), let index = UInt64(parts[1], radix: 16),
-            file(generation, index, hasVectors: name.hasSuffix(endingOfVectors)) == name
+            file(generation, index, hasVectors: name.hasSuffix(vectorSuffix)) == name
         else { return nil }
         return (generation, index)
     }
 
-    static func isFile(_ path: String) -> Bool { path.hasSuffix(ending) || path.hasSuffix(endingOfVectors) }
+    static func isFile(_ path: String) -> Bool { path.hasSuffix(suffix) || path.hasSuffix(vectorSuffix) }
 }

@@ -4,7 +4,7 @@ import Primitives
 
 extension TableStore {
     /// Updates the indexes to match the current table definition.
-    func noteIndexes() {
+    func updateIndexes() {
         let wanted: [ColumnIndex] = definition.indexes
         if wanted.isEmpty, indexes.isEmpty { return }
         let known: [TableIndex] = indexes
@@ -13,7 +13,7 @@ extension TableStore {
             let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
             guard let index = known.first(where: { $0.id == target.id }) else {
                 if let reason = target.analyzerFailure {
-                    shard.health.report(.analyzerUnusable(table: title, index: column.index.name, reason: reason))
+                    shard.health.report(.analyzerUnusable(table: displayName, index: column.index.name, reason: reason))
                 }
                 return TableIndex(column, of: definition)
             }
@@ -21,7 +21,7 @@ extension TableStore {
             index.target = target
             return index
         }
-        memtable?.indexes.takeTargets(of: indexes)
+        memtable?.indexes.updateTargets(of: indexes)
         for index in known where !indexes.contains(where: { $0 === index }) {
             shard.directory.retire(index.remove(Array(index.files.keys)))
         }
@@ -40,23 +40,23 @@ extension TableStore {
             files: sstables.compactMap { file in
                 index.files[file.generation].map { (file.generation, $0, file.entry.tokens) }
             },
-            rows: sourcesWithout(index, read))
+            rows: unindexedSources(index, read))
     }
 
     /// Returns the SSTables that are not indexed yet.
-    func filesWithout(_ index: TableIndex) -> [LiveSSTable] {
+    func unindexedSSTables(_ index: TableIndex) -> [LiveSSTable] {
         sstables.filter { index.files[$0.generation] == nil }
     }
 
     var memtables: [Memtable] { (memtable.map { [$0] } ?? []) + frozen.map(\.memtable) }
 
     /// Returns cursors over the rows that are not indexed yet.
-    private func sourcesWithout(_ index: TableIndex, _ read: ReadCommand) -> [any SourceCursor] {
+    private func unindexedSources(_ index: TableIndex, _ read: ReadCommand) -> [any SourceCursor] {
         var sources: [any SourceCursor] = []
         for memtable in memtables where memtable.index(index.id) == nil {
             sources.append(memtable.makeCursor(read))
         }
-        for file in filesWithout(index) where file.canHold(read, shard.cache) {
+        for file in unindexedSSTables(index) where file.canHold(read, shard.cache) {
             sources.append(file.table.makeCursor(read, cache: shard.cache))
         }
         return sources + lostSources(read)
@@ -65,7 +65,7 @@ extension TableStore {
     /// Searches an index for matching row keys. SSTables that have no index file yet are scanned.
     ///
     /// - Throws: read errors, except for corruption of an index file.
-    package func findPlaces(_ command: IndexCommand) async throws(StorageError) -> IndexAnswer {
+    package func searchIndex(_ command: IndexCommand) async throws(StorageError) -> IndexResponse {
         while true {
             shard.mustBeOnLoop()
             guard let index = indexes.first(where: { $0.id == command.index }) else { return .tooMany }
@@ -79,7 +79,7 @@ extension TableStore {
                     return try await search.run()
                 }
                 guard index.target.analyzers == nil else { return .tooMany }
-                var search = PlaceSearch(command, index, self)
+                var search = IndexTermSearch(command, index, self)
                 return try await search.run()
             } catch { try discardFile(of: index, after: error) }
         }
@@ -90,7 +90,7 @@ extension TableStore {
         guard case .damaged(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
         // Another search may have found it first.
         guard let broken = index.files.first(where: { $0.value.path == path }) else { return }
-        shard.health.report(.indexFailed(table: title, index: index.definition.name, error))
+        shard.health.report(.indexFailed(table: displayName, index: index.definition.name, error))
         shard.directory.retire(index.remove([broken.key]), isReplaced: true)
         shard.maintenance.indexBuilder.requestIndexing(self)
     }
@@ -99,7 +99,7 @@ extension TableStore {
 /// A snapshot of the sources of a search. SSTables are added, removed and indexed while a search runs, so listing the
 /// sources one at a time would miss rows that move between them.
 struct IndexView {
-    let runs: [PlaceRun]
+    let runs: [IndexRun]
     let vectors: [VectorBatch]
     let texts: [MemorySegment]
     let files: [(generation: UInt64, entries: SSTable, tokens: ClosedRange<Token>)]
@@ -107,16 +107,16 @@ struct IndexView {
 }
 
 /// A term search over the in-memory entries, the index files and the rows that are not indexed yet.
-struct PlaceSearch {
+struct IndexTermSearch {
     /// The number of cursor steps between yields to other tasks on the event loop.
-    private static let stepsInATurn = 256
+    private static let stepsPerYield = 256
 
     let command: IndexCommand
     let index: TableIndex
     private let cache: BlockCache
     private let time: any TimeSource
     private let view: IndexView
-    private var found: FoundPlaces
+    private var found: IndexMatches
     private let slice: ClusteringSlice
 
     init(_ command: IndexCommand, _ index: TableIndex, _ table: TableStore) {
@@ -125,17 +125,17 @@ struct PlaceSearch {
         self.cache = table.shard.cache
         self.time = table.shard.host.time
         self.view = table.indexView(index, command.rows(of: index.target))
-        self.found = FoundPlaces(limit: max(1, command.placeLimit))
-        self.slice = command.places
+        self.found = IndexMatches(limit: max(1, command.placeLimit))
+        self.slice = command.rowKeySlice
     }
 
-    mutating func run() async throws(StorageError) -> IndexAnswer {
+    mutating func run() async throws(StorageError) -> IndexResponse {
         guard ByteOrder.precedes(slice.start, slice.end) else { return .places([], isComplete: true) }
         for (number, terms) in command.terms.enumerated() {
             guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
             // A pattern is compared with every term of the index.
             if case .range(_, _, .some) = terms { await Task.yield() }
-            if (number + 1) % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
+            if (number + 1) % IndexTermSearch.stepsPerYield == 0 { await Task.yield() }
         }
         guard try await searchRows() else { return .notReady }
         do throws(DecodingError) {
@@ -146,7 +146,7 @@ struct PlaceSearch {
     private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
 
     /// Yields to other tasks on the event loop. Returns false if the deadline has passed.
-    private func takeTurns() async -> Bool {
+    private func yieldWithinDeadline() async -> Bool {
         await Task.yield()
         return !isOverdue
     }
@@ -171,7 +171,7 @@ struct PlaceSearch {
             switch try cursor.step() {
             case .end: return true
             case .blocked: try await cursor.load()
-            case .partition: if !terms.admits(cursor.key) { cursor.skipPartition() }
+            case .partition: if !terms.matches(cursor.key) { cursor.skipPartition() }
             case .row:
                 found.add([UInt8](cursor.clustering))
                 placeCount += 1
@@ -180,23 +180,23 @@ struct PlaceSearch {
                 if !isOne, placeCount > command.entryLimit { return false }
             }
             stepCount += 1
-            if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
+            if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
         }
     }
 
     /// Like `searchEntries`, for one in-memory run.
-    private mutating func searchRun(_ run: PlaceRun, _ terms: IndexTerms) async -> Bool {
-        guard let start = PlaceBound(slice.start) else { return true }
-        let end = PlaceBound(slice.end)
+    private mutating func searchRun(_ run: IndexRun, _ terms: IndexTerms) async -> Bool {
+        guard let start = RowKeyBound(slice.start) else { return true }
+        let end = RowKeyBound(slice.end)
         var next: Int = run.lowerBound(terms.start)
         var (placeCount, skippedCount) = (0, 0)
         while next < run.count {
-            let term: PlaceRun.Item = run[next]
+            let term: IndexRun.Item = run[next]
             guard term.withTerm({ terms.reaches($0) }) else { return true }
-            guard term.withTerm({ terms.admits($0) }) else {
+            guard term.withTerm({ terms.matches($0) }) else {
                 next = run.end(from: next)
                 skippedCount += 1
-                if skippedCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
+                if skippedCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
                 continue
             }
             if term.compare(start) < 0 { next = run.index(of: start, from: next) }
@@ -208,18 +208,18 @@ struct PlaceSearch {
                 // A run has an entry for each write, so it can contain adjacent duplicates.
                 if next > 0, run[next].compare(run[next - 1]) == 0 {
                     #if PLANTS
-                    if Plant.isOn(.indexCountsDuplicates) { placeCount += 1 }
+                    if InjectedBug.isEnabled(.indexCountsDuplicates) { placeCount += 1 }
                     #endif
                     next += 1
                     continue
                 }
-                found.add(run[next].place)
+                found.add(run[next].rowKey)
                 next += 1
                 placeCount += 1
                 // The row keys of a single term are sorted.
                 if placeCount > found.limit, case .one = terms { return true }
                 if placeCount > command.entryLimit { return false }
-                if placeCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
+                if placeCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
             }
         }
         return true
@@ -230,7 +230,7 @@ struct PlaceSearch {
         if view.rows.isEmpty { return true }
         let cursor = ReadCursor(sources: view.rows, isReversed: false)
         var (stepCount, placeCount) = (0, 0)
-        var work: TermWork = TermWork()
+        var work: TermWorkBudget = TermWorkBudget()
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return true }
@@ -239,17 +239,17 @@ struct PlaceSearch {
             let comparisonCount: Int = terms.count * command.terms.count
             // Skip an expensive comparison: the coordinator checks each row anyway, without comparing all pairs.
             let isWanted: Bool =
-                comparisonCount > TermWork.unitsPerTurn
+                comparisonCount > TermWorkBudget.unitsPerYield
                 || terms.contains { term in
-                    term.withUnsafeBytes { bytes in command.terms.contains { $0.admits(bytes) } }
+                    term.withUnsafeBytes { bytes in command.terms.contains { $0.matches(bytes) } }
                 }
-            if isWanted, found.add(index.target.place(of: cursor), from: slice) { placeCount += 1 }
+            if isWanted, found.add(index.target.rowKey(of: cursor), from: slice) { placeCount += 1 }
             // The rows are scanned in order.
             if placeCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }
-            if work.endsTurn(cursor, at: step, comparisonCount: comparisonCount), await !takeTurns() { return false }
-            if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
+            if work.shouldYield(cursor, at: step, comparisonCount: comparisonCount), await !yieldWithinDeadline() { return false }
+            if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
         }
     }
 }

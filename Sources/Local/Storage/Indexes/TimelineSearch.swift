@@ -5,7 +5,7 @@ import Primitives
 /// The first rows of a *timeline*: a table whose only index is on a bigint column that equals each row's write timestamp.
 package struct TimelinePage: Sendable {
     /// In ascending time order. A row key can appear twice.
-    package fileprivate(set) var entries: [(time: Int64, place: IndexPlace)] = []
+    package fileprivate(set) var entries: [(time: Int64, place: IndexedRowKey)] = []
     /// The page is complete up to and including this time.
     package fileprivate(set) var through: Int64
 }
@@ -19,7 +19,7 @@ private struct TimelineSearch {
 
     /// The maximum number of entries read from one source, including those of other tokens.
     private static var scanLimit: Int { internalLimit(65_536, small: 40) }
-    private static let stepsPerTurn: Int = 512
+    private static let stepsPerYield: Int = 512
 
     private var startTerm: [UInt8] { withUnsafeBytes(of: Token(start).ordinal.bigEndian) { [UInt8]($0) } }
 
@@ -34,25 +34,25 @@ private struct TimelineSearch {
             case .blocked: try await cursor.load()
             case .partition: if cursor.token.value > page.through { return }
             case .row:
-                let place: IndexPlace = try IndexPlace(unsafe RawSpan(_unsafeBytes: cursor.clustering))
+                let place: IndexedRowKey = try IndexedRowKey(unsafe RawSpan(_unsafeBytes: cursor.clustering))
                 if add(place, at: cursor.token.value) { found += 1 }
                 scanned += 1
                 if found > limit || scanned >= TimelineSearch.scanLimit { end(at: cursor.token.value) }
-                if scanned % TimelineSearch.stepsPerTurn == 0 { await Task.yield() }
+                if scanned % TimelineSearch.stepsPerYield == 0 { await Task.yield() }
             }
         }
     }
 
-    mutating func search(_ run: PlaceRun) throws {
+    mutating func search(_ run: IndexRun) throws {
         let first: Int = run.lowerBound(startTerm)
         var found: Int = 0
         for index in first..<run.count {
-            let item: PlaceRun.Item = run[index]
+            let item: IndexRun.Item = run[index]
             let time: Int64 = Token(ordinal: item.entry.prefix).value
             if time > page.through { return }
             if tokens.contains(Token(ordinal: item.entry.ordinal)) {
-                let bytes: [UInt8] = item.place
-                if add(try IndexPlace(bytes.span.bytes), at: time) { found += 1 }
+                let bytes: [UInt8] = item.rowKey
+                if add(try IndexedRowKey(bytes.span.bytes), at: time) { found += 1 }
             }
             if found > limit || index - first >= TimelineSearch.scanLimit { end(at: time) }
         }
@@ -69,11 +69,11 @@ private struct TimelineSearch {
             case .partition: break
             case .row:
                 let time: Int64 = try RowReader(unsafe RawSpan(_unsafeBytes: cursor.row)).baseTimestamp
-                let place: IndexPlace = IndexPlace(
+                let place: IndexedRowKey = IndexedRowKey(
                     token: cursor.token, key: [UInt8](cursor.key), clustering: [UInt8](cursor.clustering))
                 _ = add(place, at: time)
             }
-            if step % TimelineSearch.stepsPerTurn == 0 { await Task.yield() }
+            if step % TimelineSearch.stepsPerYield == 0 { await Task.yield() }
         }
     }
 
@@ -86,7 +86,7 @@ private struct TimelineSearch {
 
     private mutating func end(at time: Int64) { page.through = min(page.through, time) }
 
-    private mutating func add(_ place: IndexPlace, at time: Int64) -> Bool {
+    private mutating func add(_ place: IndexedRowKey, at time: Int64) -> Bool {
         guard time >= start, time <= page.through, tokens.contains(place.token) else { return false }
         page.entries.append((time, place))
         if page.entries.count > 2 * limit + 1_000 { trim() }
@@ -106,11 +106,11 @@ extension TableStore {
         while true {
             guard let index = indexes.first else { throw StorageError.closed }
             let wanted: [LiveSSTable] = sstables.filter {
-                $0.maximumTimestamp >= times.lowerBound || $0.table.flaw != nil
+                $0.maximumTimestamp >= times.lowerBound || $0.table.toleratedCorruption != nil
             }
             // Capture all sources before the first suspension, because flushes and compactions move rows between them.
             let all: ReadCommand = ReadCommand(partitions: .all)
-            let runs: [PlaceRun] = memtables.reversed().flatMap { $0.index(index.id)?.runs ?? [] }
+            let runs: [IndexRun] = memtables.reversed().flatMap { $0.index(index.id)?.runs ?? [] }
             var rows: [any SourceCursor] = memtables.filter { $0.index(index.id) == nil }.map { $0.makeCursor(all) }
             for file in wanted where index.files[file.generation] == nil {
                 rows.append(file.table.makeCursor(all, cache: shard.cache))
@@ -139,10 +139,10 @@ extension TableStore {
         if let memtable, memtable.statistics.minimumTimestamp <= cutoff {
             try await shard.maintenance.flusher.flush(self)
         }
-        guard mergeable.contains(where: { $0.maximumTimestamp <= cutoff }) else { return }
-        await mergeGate.enter()
-        defer { mergeGate.leave() }
-        let expired: [LiveSSTable] = mergeable.filter { $0.maximumTimestamp <= cutoff && $0.table.flaw == nil }
+        guard compactable.contains(where: { $0.maximumTimestamp <= cutoff }) else { return }
+        await compactionLock.lockExclusive()
+        defer { compactionLock.unlockExclusive() }
+        let expired: [LiveSSTable] = compactable.filter { $0.maximumTimestamp <= cutoff && $0.table.toleratedCorruption == nil }
         guard let newest = expired.first?.maximumTimestamp, !compaction.isBlocked else { return }
         try await record(newest)
         if shard.isClosed || isDropped { return }

@@ -39,7 +39,7 @@ struct VectorCluster: Sendable {
                 if number % (64 * stride) == 0 { await Task.yield() }
                 guard number % stride == 0 else { continue }
                 let vector: [Float] = Array(chunk.numbers[(index * dimension)..<((index + 1) * dimension)])
-                let squaredLength: Float = unsafe VectorMath.product(vector, vector, dimension)
+                let squaredLength: Float = unsafe VectorMath.dotProduct(vector, vector, dimension)
                 if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { take(vector, place) }
             }
         }

@@ -5,13 +5,13 @@ import DataModel
 ///     term 00          the centroids of the lists, at 02 · number u32
 ///     term 01 · u32    a list: groups of vectors, at 04 · number u32
 enum VectorEntries {
-    static let centres: [UInt8] = IndexTerm.empty
+    static let centroidsTerm: [UInt8] = IndexTerm.empty
 
     static func term(ofList number: Int) -> [UInt8] { [0x01] + bytes(number) }
 
-    static func centrePlace(_ number: Int) -> [UInt8] { [0x02] + bytes(number) }
+    static func centroidKey(_ number: Int) -> [UInt8] { [0x02] + bytes(number) }
 
-    static func groupPlace(_ number: Int) -> [UInt8] { [0x04] + bytes(number) }
+    static func groupKey(_ number: Int) -> [UInt8] { [0x04] + bytes(number) }
 
     private static func bytes(_ number: Int) -> [UInt8] {
         [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: number >> $0) }

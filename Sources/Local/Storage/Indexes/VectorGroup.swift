@@ -12,11 +12,11 @@ import Primitives
 /// Floats are little-endian and integers are big-endian.
 struct VectorGroup {
     enum Form: UInt8 {
-        case numbers = 1
-        case steps = 2
+        case exact = 1
+        case quantized = 2
 
         /// Quantized vectors take a quarter of the space, but are too imprecise in low dimensions.
-        init(dimension: Int) { self = dimension < 64 ? .numbers : .steps }
+        init(dimension: Int) { self = dimension < 64 ? .exact : .quantized }
 
         /// Chooses the encoding for a file. It also stays exact if quantization would blur the order of neighbors, as
         /// when one component has a much larger scale, or an outlier has pulled a centroid far from the other vectors.
@@ -24,7 +24,7 @@ struct VectorGroup {
         /// - Parameter sample: vectors of the file, stored contiguously.
         static func chosen(for sample: [Float], in lists: VectorLists) async -> Form {
             let dimension: Int = lists.dimension
-            guard Form(dimension: dimension) == .steps else { return .numbers }
+            guard Form(dimension: dimension) == .quantized else { return .exact }
             let count: Int = sample.count / dimension
             var (probeCount, blurredCount): (Int, Int) = (0, 0)
             for probe in stride(from: 0, to: count, by: max(1, count / 32)) {
@@ -32,7 +32,7 @@ struct VectorGroup {
                 if isBlurred(probe, of: sample, in: lists) { blurredCount += 1 }
                 await Task.yield()
             }
-            return blurredCount * 8 > probeCount ? .numbers : .steps
+            return blurredCount * 8 > probeCount ? .exact : .quantized
         }
 
         /// Whether a vector's quantization error exceeds a tenth of the distance to its nearest neighbor.
@@ -41,7 +41,7 @@ struct VectorGroup {
             return sample.withUnsafeBufferPointer { numbers in
                 guard let start = numbers.baseAddress else { return false }
                 let vector: UnsafePointer<Float> = unsafe start + probe * dimension
-                let centre: [Float] = unsafe lists.centre(lists.list(of: vector))
+                let centre: [Float] = unsafe lists.centroid(lists.list(of: vector))
                 let largest: Float = centre.indices.reduce(0) { max($0, abs(unsafe vector[$1] - centre[$1])) }
                 let step: Float = largest / VectorGroup.largestStepCount
                 let squaredError: Float = step * step * Float(dimension) / 12
@@ -68,11 +68,11 @@ struct VectorGroup {
         self.dimension = Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         self.count = Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 3, as: UInt16.self)))
         self.bytes = bytes
-        guard placesOffset <= bytes.count else { return nil }
+        guard rowKeysOffset <= bytes.count else { return nil }
     }
 
-    private var placesOffset: Int {
-        let numberByteCount: Int = form == .numbers ? 4 * dimension : dimension + 8
+    private var rowKeysOffset: Int {
+        let numberByteCount: Int = form == .exact ? 4 * dimension : dimension + 8
         return VectorGroup.headByteCount + count * numberByteCount
     }
 
@@ -104,8 +104,8 @@ struct VectorGroup {
     }
 
     /// Calls `body` with the row keys of the vectors at the indexes in `wanted`, which must be ascending.
-    func visitPlaces(_ wanted: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
-        var (offset, index): (Int, Int) = (placesOffset, 0)
+    func visitRowKeys(_ wanted: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
+        var (offset, index): (Int, Int) = (rowKeysOffset, 0)
         for number in wanted {
             while true {
                 guard bytes.count - offset >= 4 else { return }
@@ -149,7 +149,7 @@ struct VectorGroupWriter {
         let size = UInt32(truncatingIfNeeded: place.count)
         withUnsafeBytes(of: size.bigEndian) { places.append(contentsOf: $0) }
         places += place
-        guard form == .steps else {
+        guard form == .quantized else {
             for number in vector { append(number, to: \.numbers) }
             return
         }

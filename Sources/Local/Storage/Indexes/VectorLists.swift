@@ -9,38 +9,38 @@ struct VectorLists: Sendable {
     /// Up to this many vectors form a single list.
     static let smallestCount = 2_000
     /// The approximate minimum size of a list. Scanning this many vectors is cheaper than locating another list.
-    private static let listCount = 300
+    private static let minimumListSize = 300
     private static let rounds = 6
     /// The number of points processed between yields.
-    private static let pointsPerTurn = 64
+    private static let pointsPerYield = 64
     /// The number of points sampled per list to estimate the typical distance to a centroid.
     private static let measuredCount: Int = 16
 
     let dimension: Int
     /// The centroids, stored contiguously.
-    private(set) var centres: [Float] = []
+    private(set) var centroids: [Float] = []
     /// The median magnitude of the centroids.
     private(set) var medianLength: Float = 0
-    private var groupCentres: [Float] = []
+    private var groupCentroids: [Float] = []
     private var groups: [Range<Int>] = []
     /// A vector farther than this from all centroids of its nearest groups is an outlier.
     private var outlierDistance: Float = .infinity
 
-    var count: Int { dimension == 0 ? 0 : centres.count / dimension }
+    var count: Int { dimension == 0 ? 0 : centroids.count / dimension }
 
     /// The centroid of a list.
-    func centre(_ list: Int) -> [Float] { Array(centres[(list * dimension)..<((list + 1) * dimension)]) }
+    func centroid(_ list: Int) -> [Float] { Array(centroids[(list * dimension)..<((list + 1) * dimension)]) }
 
     /// The number of lists to use for `vectorCount` vectors.
     static func count(of vectorCount: Int) -> Int {
-        vectorCount <= smallestCount ? 1 : min(vectorCount / listCount, Int(Double(vectorCount).squareRoot()))
+        vectorCount <= smallestCount ? 1 : min(vectorCount / minimumListSize, Int(Double(vectorCount).squareRoot()))
     }
 
     /// Restores the lists from stored centroids.
     init(dimension: Int, centres: [Float]) {
         self.dimension = dimension
-        self.centres = centres
-        measureCentres()
+        self.centroids = centres
+        measureCentroids()
     }
 
     /// Computes centroids from a sample of contiguously stored vectors.
@@ -58,28 +58,28 @@ struct VectorLists: Sendable {
             let start: Int = self.count
             for (index, points) in lists.members.enumerated() where !points.isEmpty {
                 let centre: [Float] = Array(lists.centres[(index * dimension)..<((index + 1) * dimension)])
-                centres += centre
+                centroids += centre
                 distances += points.prefix(VectorLists.measuredCount).map { (point: Int) -> Float in
                     let vector: [Float] = Array(sample[(point * dimension)..<((point + 1) * dimension)])
                     return unsafe VectorMath.squaredDistance(vector, centre, dimension)
                 }
             }
             groups.append(start..<self.count)
-            groupCentres += VectorLists.mean(sample, members, dimension)
+            groupCentroids += VectorLists.mean(sample, members, dimension)
         }
-        measureCentres()
+        measureCentroids()
         distances = distances.filter(\.isFinite).sorted()
         guard !distances.isEmpty else { return }
         outlierDistance = max(1.25 * distances[distances.count / 2], distances[distances.count * 9 / 10])
     }
 
-    private mutating func measureCentres() {
-        let lengths: [Float] = (0..<count).map { VectorLists.length(of: centre($0)) }.filter(\.isFinite).sorted()
+    private mutating func measureCentroids() {
+        let lengths: [Float] = (0..<count).map { VectorLists.length(of: centroid($0)) }.filter(\.isFinite).sorted()
         if !lengths.isEmpty { medianLength = lengths[lengths.count / 2] }
     }
 
     static func length(of vector: [Float]) -> Float {
-        unsafe VectorMath.product(vector, vector, vector.count).squareRoot()
+        unsafe VectorMath.dotProduct(vector, vector, vector.count).squareRoot()
     }
 
     // MARK: Assignment
@@ -87,8 +87,8 @@ struct VectorLists: Sendable {
     /// Returns the index of the list that a vector belongs to.
     func list(of vector: UnsafePointer<Float>) -> Int {
         if count <= 1 { return 0 }
-        return centres.withUnsafeBufferPointer { centres in
-            groupCentres.withUnsafeBufferPointer { groupCentres in
+        return centroids.withUnsafeBufferPointer { centres in
+            groupCentroids.withUnsafeBufferPointer { groupCentres in
                 // The nearest list may be in the second nearest group.
                 var (first, second): ((Float, Int), (Float, Int)) = ((.infinity, 0), (.infinity, 0))
                 for group in groups.indices {
@@ -142,7 +142,7 @@ struct VectorLists: Sendable {
             members = Array(repeating: [], count: count)
             for (place, point) in points.enumerated() {
                 members[nearest(sample, point, centres, dimension, count)].append(point)
-                if place % pointsPerTurn == 0 { await Task.yield() }
+                if place % pointsPerYield == 0 { await Task.yield() }
             }
             for (index, own) in members.enumerated() where !own.isEmpty {
                 centres.replaceSubrange(

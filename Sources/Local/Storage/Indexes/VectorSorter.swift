@@ -20,13 +20,13 @@ struct VectorSorter {
             numbers.baseAddress.map { unsafe lists.list(of: $0) } ?? 0
         }
         let before: Int = open[list].byteCount
-        open[list].add(vector, at: place, from: lists.centre(list))
+        open[list].add(vector, at: place, from: lists.centroid(list))
         byteCount += open[list].byteCount - before
         if open[list].isFull { close(list) }
     }
 
     private mutating func close(_ list: Int) {
-        full[list].append((VectorEntries.groupPlace(groupCount), open[list].finish(dimension: lists.dimension)))
+        full[list].append((VectorEntries.groupKey(groupCount), open[list].finish(dimension: lists.dimension)))
         groupCount += 1
     }
 

@@ -17,7 +17,7 @@ package struct ManifestFile: Sendable {
     private let hasCopy: Bool
 
     static let version: UInt16 = 1
-    static let copyEnding = ".copy"
+    static let copySuffix = ".copy"
     /// No valid manifest is this large. A larger file is treated as corrupt.
     static let maximumByteCount = 256 << 20
     private static let overheadByteCount = 14
@@ -29,7 +29,7 @@ package struct ManifestFile: Sendable {
         self.hasCopy = hasCopy
     }
 
-    private var copyPath: String { path + ManifestFile.copyEnding }
+    private var copyPath: String { path + ManifestFile.copySuffix }
 
     private var directory: String {
         guard let slash = path.lastIndex(of: "/") else { return "." }
@@ -46,7 +46,7 @@ package struct ManifestFile: Sendable {
             let body: [UInt8]? = try await read(path)
             guard hasCopy else { return body }
             if let body {
-                await keepCopy(of: body)
+                await refreshCopy(of: body)
                 return body
             }
         } catch {
@@ -65,7 +65,7 @@ package struct ManifestFile: Sendable {
     }
 
     /// Rewrites the copy if it is missing, corrupt, or holds an edit that a crash interrupted.
-    private func keepCopy(of body: [UInt8]) async {
+    private func refreshCopy(of body: [UInt8]) async {
         do throws(StorageError) {
             if try await read(copyPath) == body { return }
         } catch {

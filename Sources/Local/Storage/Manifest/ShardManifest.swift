@@ -77,13 +77,13 @@ package struct ShardManifest: Equatable, Sendable {
     }
 
     package func table(_ id: UUID) -> Table? {
-        let index: Int = place(of: id)
+        let index: Int = insertionIndex(of: id)
         return index < tables.count && tables[index].id == id ? tables[index] : nil
     }
 
     /// Modifies a table's entry, creating it if necessary.
     package mutating func change(_ id: UUID, _ body: (inout Table) -> Void) {
-        let index: Int = place(of: id)
+        let index: Int = insertionIndex(of: id)
         if index == tables.count || tables[index].id != id { tables.insert(Table(id: id), at: index) }
         body(&tables[index])
         tables[index].files.sort { $0.generation < $1.generation }
@@ -119,7 +119,7 @@ package struct ShardManifest: Equatable, Sendable {
         tables.removeAll { $0.isDropped }
     }
 
-    private func place(of id: UUID) -> Int {
+    private func insertionIndex(of id: UUID) -> Int {
         var low = 0
         var high: Int = tables.count
         while low < high {

@@ -10,7 +10,7 @@ struct Arena: ~Copyable {
     static let firstChunkByteCount: Int = 4 << 10
     static let largestChunkByteCount: Int = 1 << 20
     /// A block of at least this size gets a dedicated chunk, so that the rest of the current chunk is not wasted.
-    static let ownChunkByteCount: Int = 128 << 10
+    static let dedicatedChunkByteCount: Int = 128 << 10
     private static let nodeChunkByteCount: Int = 64 << 10
 
     /// The total size of the chunks, which is the arena's memory footprint.
@@ -22,7 +22,7 @@ struct Arena: ~Copyable {
     private var nextChunkByteCount: Int = Arena.firstChunkByteCount
     private var chunks: [UnsafeMutableRawPointer] = []
     /// The head of the free list of each size class. Nil until a block is released.
-    private var released: UnsafeMutablePointer<UnsafeMutableRawPointer?>?
+    private var freeLists: UnsafeMutablePointer<UnsafeMutableRawPointer?>?
     /// The unused part of the chunk that tree nodes are allocated from.
     private var nodes = UnsafeMutableRawBufferPointer(start: nil, count: 0)
 
@@ -30,7 +30,7 @@ struct Arena: ~Copyable {
 
     deinit {
         for chunk in chunks { chunk.deallocate() }
-        released?.deallocate()
+        freeLists?.deallocate()
     }
 
     /// Returns an uninitialized, 8-byte-aligned block of at least `byteCount` bytes.
@@ -64,7 +64,7 @@ struct Arena: ~Copyable {
         let place: Int = SizeClass.holding(byteCount)
         guard place < SizeClass.count else { return (allocate(byteCount), (byteCount &+ 7) & ~7) }
         let size: Int = SizeClass.byteCount(place)
-        if let lists = released, let block = unsafe lists[place] {
+        if let lists = freeLists, let block = unsafe lists[place] {
             unsafe lists[place] = block.load(as: UnsafeMutableRawPointer?.self)
             usedByteCount &+= size
             return (block, size)
@@ -77,23 +77,23 @@ struct Arena: ~Copyable {
         let place: Int = min(SizeClass.filled(by: byteCount), SizeClass.count &- 1)
         usedByteCount &-= byteCount
         guard place > 0 else { return }
-        let lists: UnsafeMutablePointer<UnsafeMutableRawPointer?> = releasedLists()
+        let lists: UnsafeMutablePointer<UnsafeMutableRawPointer?> = ensureFreeLists()
         unsafe block.storeBytes(of: lists[place], as: UnsafeMutableRawPointer?.self)
         unsafe lists[place] = block
     }
 
-    private mutating func releasedLists() -> UnsafeMutablePointer<UnsafeMutableRawPointer?> {
-        if let lists = released { return lists }
+    private mutating func ensureFreeLists() -> UnsafeMutablePointer<UnsafeMutableRawPointer?> {
+        if let lists = freeLists { return lists }
         let lists = UnsafeMutablePointer<UnsafeMutableRawPointer?>.allocate(capacity: SizeClass.count)
         unsafe lists.initialize(repeating: nil, count: SizeClass.count)
-        released = lists
+        freeLists = lists
         return lists
     }
 
     @inline(never)
     private mutating func allocateSlowly(_ byteCount: Int) -> UnsafeMutableRawPointer {
         usedByteCount &+= byteCount
-        if byteCount >= Arena.ownChunkByteCount || byteCount > nextChunkByteCount { return addChunk(byteCount) }
+        if byteCount >= Arena.dedicatedChunkByteCount || byteCount > nextChunkByteCount { return addChunk(byteCount) }
         let chunk: UnsafeMutableRawPointer = addChunk(nextChunkByteCount)
         next = unsafe chunk + byteCount
         remaining = nextChunkByteCount &- byteCount

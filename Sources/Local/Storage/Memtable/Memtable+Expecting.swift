@@ -2,7 +2,7 @@ import CPrefetch
 public import DataModel
 
 /// A ring buffer of the most recently prefetched tokens.
-struct ExpectedTokens {
+struct PrefetchedTokens {
     fileprivate var ordinals = InlineArray<4, UInt64>(repeating: 0)
     fileprivate var oldest = 0
 }
@@ -13,26 +13,26 @@ struct ExpectedTokens {
 extension Memtable {
     /// Prefetches for a request that is a few requests ahead, which would otherwise miss the cache twice. This call
     /// prefetches the hash bucket. The fourth call after it prefetches the partition, or the leaf for a new partition.
-    func expect(_ token: Token) {
-        guard let bucket = shortcuts.bucket(token.ordinal) else { return }
+    func prefetch(_ token: Token) {
+        guard let bucket = hashIndex.bucket(token.ordinal) else { return }
         unsafe martlet_prefetch_line(bucket)
-        let ordinal: UInt64 = expected.ordinals[expected.oldest]
-        expected.ordinals[expected.oldest] = token.ordinal
-        expected.oldest = (expected.oldest &+ 1) & 3
-        fetchPartition(ordinal)
+        let ordinal: UInt64 = prefetchedTokens.ordinals[prefetchedTokens.oldest]
+        prefetchedTokens.ordinals[prefetchedTokens.oldest] = token.ordinal
+        prefetchedTokens.oldest = (prefetchedTokens.oldest &+ 1) & 3
+        prefetchPartition(ordinal)
     }
 
     /// Prefetches for a batch of upcoming requests.
-    func expect(_ tokens: Span<Token>) {
+    func prefetch(_ tokens: Span<Token>) {
         for index in tokens.indices {
-            if let bucket = shortcuts.bucket(tokens[index].ordinal) { unsafe martlet_prefetch_line(bucket) }
+            if let bucket = hashIndex.bucket(tokens[index].ordinal) { unsafe martlet_prefetch_line(bucket) }
         }
-        for index in tokens.indices { fetchPartition(tokens[index].ordinal) }
+        for index in tokens.indices { prefetchPartition(tokens[index].ordinal) }
     }
 
     @inline(__always)
-    private func fetchPartition(_ ordinal: UInt64) {
-        if let partition = shortcuts.candidate(ordinal) { return unsafe martlet_prefetch(partition.address) }
+    private func prefetchPartition(_ ordinal: UInt64) {
+        if let partition = hashIndex.candidate(ordinal) { return unsafe martlet_prefetch(partition.address) }
         guard let root else { return }
         var node = TreeNode(root)
         for _ in 0..<node.level {
@@ -44,19 +44,19 @@ extension Memtable {
 
     /// Prefetches for a mutation that will be applied right after it is appended to the commit log.
     @inline(__always)
-    func expect(mutation: RawSpan) {
+    func prefetch(mutation: RawSpan) {
         guard let token = Token(ofMutation: mutation) else { return }
-        if let bucket = shortcuts.bucket(token.ordinal) { unsafe martlet_prefetch_line(bucket) }
+        if let bucket = hashIndex.bucket(token.ordinal) { unsafe martlet_prefetch_line(bucket) }
     }
 }
 
 extension TableStore {
     /// Whether the memtable is large enough that cache misses cost more than prefetching.
-    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > PartitionShortcuts.least.expectingByteCount }
+    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.expectingByteCount }
 
     /// Prefetches partitions that are about to be read or written. Hot.
     public func expect(_ tokens: Span<Token>) {
-        memtable?.expect(tokens)
+        memtable?.prefetch(tokens)
     }
 }
 

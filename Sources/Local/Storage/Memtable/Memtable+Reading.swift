@@ -7,11 +7,11 @@ extension Memtable {
     ///
     /// Hot: once per read. It does not allocate.
     public func find(_ token: Token, _ key: UnsafeRawBufferPointer) -> MemtablePartition? {
-        if let known = shortcuts.find(token.ordinal, key) { return known }
+        if let known = hashIndex.find(token.ordinal, key) { return known }
         guard let root else { return nil }
         let tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
         guard let found = tree.find(TreeKey(ordinal: token.ordinal, key)) else { return nil }
-        shortcuts.keep(MemtablePartition(found), token.ordinal)
+        hashIndex.insert(MemtablePartition(found), token.ordinal)
         return MemtablePartition(found)
     }
 
@@ -40,7 +40,7 @@ extension Memtable {
     public func staticRow(
         of partition: MemtablePartition, scratch: inout ByteWriter
     ) throws(StorageError) -> UnsafeRawBufferPointer? {
-        guard let slot = partition.rest?.staticSlot,
+        guard let slot = partition.extras?.staticSlot,
             let address = unsafe slot.load(as: UnsafeMutableRawPointer?.self)
         else { return nil }
         return try body(of: RowVersion(address), scratch: &scratch)
@@ -49,18 +49,18 @@ extension Memtable {
     /// Returns the partition tombstone, or `.none`.
     @inline(__always)
     public func deletion(of partition: MemtablePartition) -> Deletion {
-        partition.rest?.deletion ?? .none
+        partition.extras?.deletion ?? .none
     }
 
     /// Returns the newest partition or range tombstone that covers a row.
     public func shadow(of partition: MemtablePartition, _ clustering: UnsafeRawBufferPointer) -> Deletion {
-        guard let rest = partition.rest else { return .none }
+        guard let rest = partition.extras else { return .none }
         guard rest.rangesNumber > 0 else { return rest.deletion }
         return rest.deletion.merged(with: ranges[rest.rangesNumber - 1].covering(clustering))
     }
 
     public func rangeDeletions(of partition: MemtablePartition) -> RangeDeletions {
-        guard let rest = partition.rest, rest.rangesNumber > 0 else { return RangeDeletions() }
+        guard let rest = partition.extras, rest.rangesNumber > 0 else { return RangeDeletions() }
         return ranges[rest.rangesNumber - 1]
     }
 

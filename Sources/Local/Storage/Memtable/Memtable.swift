@@ -29,8 +29,8 @@ public final class Memtable: @unchecked Sendable {
     var arena = Arena()
     /// The root of the partition tree. Nil before the first write.
     var root: UnsafeMutableRawPointer?
-    var shortcuts = PartitionShortcuts()
-    var expected = ExpectedTokens()
+    var hashIndex = PartitionHashIndex()
+    var prefetchedTokens = PrefetchedTokens()
     var ranges: [RangeDeletions] = []
     private var rangesByteCount: Int = 0
     /// Counts changes to any of the trees, so that cursors can detect that their positions are invalid.
@@ -113,7 +113,7 @@ public final class Memtable: @unchecked Sendable {
             MemtableRow(only).key.isEmpty
         {
             try add(mutation.body, to: MemtableRow(only), of: partition)
-        } else if !Memtable.saysNothing(mutation.body) {
+        } else if !Memtable.isEmptyBody(mutation.body) {
             try write(mutation.clustering, mutation.body, to: partition)
         }
         if !indexes.isEmpty {
@@ -135,21 +135,21 @@ public final class Memtable: @unchecked Sendable {
         let partition: MemtablePartition = mutation.key.withUnsafeBytes { partitionForWriting(token, $0) }
         partition.note(position)
         if !mutation.partitionDeletion.isNone {
-            let rest: PartitionRest = restForWriting(partition)
+            let rest: PartitionExtras = extrasForWriting(partition)
             rest.deletion = rest.deletion.merged(with: mutation.partitionDeletion)
             if freesDeletedRows { try freeOnlyRow(of: partition, under: rest.deletion) }
         }
         if !mutation.staticRow.isEmpty {
-            let slot: UnsafeMutableRawPointer = restForWriting(partition).staticSlot
+            let slot: UnsafeMutableRawPointer = extrasForWriting(partition).staticSlot
             try mutation.staticRow.withUnsafeBytes { body throws(DecodingError) in
-                if !Memtable.saysNothing(body) { try add(body, to: slot) }
+                if !Memtable.isEmptyBody(body) { try add(body, to: slot) }
             }
         }
         while let row = try mutation.nextRow() {
             let body: RawSpan = row.body
             try row.clustering.withUnsafeBytes { key throws(DecodingError) in
                 try body.withUnsafeBytes { body throws(DecodingError) in
-                    if !Memtable.saysNothing(body) { try write(key, body, to: partition) }
+                    if !Memtable.isEmptyBody(body) { try write(key, body, to: partition) }
                 }
             }
         }
@@ -162,13 +162,13 @@ public final class Memtable: @unchecked Sendable {
 
     /// Whether a row body has no marker, deletion or cells.
     @inline(__always)
-    private static func saysNothing(_ body: UnsafeRawBufferPointer) -> Bool {
+    private static func isEmptyBody(_ body: UnsafeRawBufferPointer) -> Bool {
         body.count <= 9 && (body.isEmpty || body[0] == 0)
     }
 
     @inline(__always)
     private func partitionForWriting(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
-        shortcuts.find(token.ordinal, bytes) ?? partitionOfTree(token, bytes)
+        hashIndex.find(token.ordinal, bytes) ?? partitionOfTree(token, bytes)
     }
 
     /// Finds or inserts a partition in the tree, and adds it to the hash index.
@@ -180,29 +180,29 @@ public final class Memtable: @unchecked Sendable {
         var tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
         let found: (position: TreePosition, isEqual: Bool) = tree.lowerBound(key)
         if found.isEqual {
-            shortcuts.keep(MemtablePartition(found.position.item), token.ordinal)
+            hashIndex.insert(MemtablePartition(found.position.item), token.ordinal)
             return MemtablePartition(found.position.item)
         }
         statistics.partitionCount &+= 1
         // Grow the hash index before allocating the partition, so that the first row directly follows the partition.
-        shortcuts.makeRoom(forPartitionCount: statistics.partitionCount, arena: &arena)
+        hashIndex.reserveCapacity(forPartitionCount: statistics.partitionCount, arena: &arena)
         let partition = MemtablePartition.make(key: bytes, arena: &arena)
         tree.insert(partition.address, key, at: found.position, arena: &arena)
-        shortcuts.keep(partition, token.ordinal)
+        hashIndex.insert(partition, token.ordinal)
         self.root = tree.root
         treeChangeCount &+= 1
         return partition
     }
 
-    private func restForWriting(_ partition: MemtablePartition) -> PartitionRest {
-        if let rest = partition.rest { return rest }
-        let rest = PartitionRest.make(arena: &arena)
-        partition.rest = rest
+    private func extrasForWriting(_ partition: MemtablePartition) -> PartitionExtras {
+        if let rest = partition.extras { return rest }
+        let rest = PartitionExtras.make(arena: &arena)
+        partition.extras = rest
         return rest
     }
 
     private func insert(_ range: RangeDeletion, into partition: MemtablePartition) {
-        let rest: PartitionRest = restForWriting(partition)
+        let rest: PartitionExtras = extrasForWriting(partition)
         if rest.rangesNumber == 0 {
             ranges.append(RangeDeletions())
             rest.rangesNumber = ranges.count
@@ -249,12 +249,12 @@ public final class Memtable: @unchecked Sendable {
     private func add(_ body: UnsafeRawBufferPointer, to row: MemtableRow, of partition: MemtablePartition)
         throws(DecodingError)
     {
-        firstCursor?.takeUnretainedValue().keep(row.newest, of: row, in: partition)
+        firstCursor?.takeUnretainedValue().preserve(row.newest, of: row, in: partition)
         try add(body, to: row.slot)
     }
 
     private func added(_ row: MemtableRow, to partition: MemtablePartition) {
-        firstCursor?.takeUnretainedValue().keep(nil, of: row, in: partition)
+        firstCursor?.takeUnretainedValue().preserve(nil, of: row, in: partition)
         partition.rowCount &+= 1
         statistics.rowCount &+= 1
         treeChangeCount &+= 1

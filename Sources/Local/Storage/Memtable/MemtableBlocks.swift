@@ -4,7 +4,7 @@ import DataModel
 ///
 ///     partition := key size u32 · row count u32 · rows · rest · last position u64 · key
 ///
-/// `rows` is the address of the row if there is only one, and otherwise the root of the row tree. `rest` holds rarely
+/// `rows` is the address of the row if there is only one, and otherwise the root of the row tree. `extras` holds rarely
 /// used fields and is allocated on demand.
 public struct MemtablePartition {
     static let keyOffset: Int = 32
@@ -21,7 +21,7 @@ public struct MemtablePartition {
         unsafe partition.address.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)
         partition.rowCount = 0
         partition.rows = nil
-        partition.rest = nil
+        partition.extras = nil
         unsafe partition.address.storeBytes(of: 0, toByteOffset: 24, as: UInt64.self)
         if let start = key.baseAddress {
             unsafe (partition.address + keyOffset).copyMemory(from: start, byteCount: key.count)
@@ -43,8 +43,8 @@ public struct MemtablePartition {
         nonmutating set { unsafe address.storeBytes(of: newValue, toByteOffset: 8, as: UnsafeMutableRawPointer?.self) }
     }
 
-    @inline(__always) var rest: PartitionRest? {
-        get { unsafe address.load(fromByteOffset: 16, as: UnsafeMutableRawPointer?.self).map { PartitionRest($0) } }
+    @inline(__always) var extras: PartitionExtras? {
+        get { unsafe address.load(fromByteOffset: 16, as: UnsafeMutableRawPointer?.self).map { PartitionExtras($0) } }
         nonmutating set {
             unsafe address.storeBytes(
                 of: newValue?.address, toByteOffset: 16, as: UnsafeMutableRawPointer?.self)
@@ -66,7 +66,7 @@ public struct MemtablePartition {
 /// The rarely used fields of a partition: its tombstone, static row and range tombstones.
 ///
 ///     rest := deletion timestamp i64 · deletion seconds i64 · static row's newest version · number of its ranges u32
-struct PartitionRest {
+struct PartitionExtras {
     static let byteCount: Int = 32
     static let staticVersionOffset: Int = 16
 
@@ -77,8 +77,8 @@ struct PartitionRest {
         self.address = address
     }
 
-    static func make(arena: inout Arena) -> PartitionRest {
-        let rest = PartitionRest(arena.allocate(byteCount))
+    static func make(arena: inout Arena) -> PartitionExtras {
+        let rest = PartitionExtras(arena.allocate(byteCount))
         rest.deletion = .none
         unsafe rest.staticSlot.storeBytes(of: nil, as: UnsafeMutableRawPointer?.self)
         rest.rangesNumber = 0
@@ -98,7 +98,7 @@ struct PartitionRest {
     }
 
     /// The slot that holds the address of the static row's newest version.
-    var staticSlot: UnsafeMutableRawPointer { unsafe address + PartitionRest.staticVersionOffset }
+    var staticSlot: UnsafeMutableRawPointer { unsafe address + PartitionExtras.staticVersionOffset }
 
     /// The 1-based index of the partition's range tombstones in the memtable's list, or 0 for none.
     var rangesNumber: Int {

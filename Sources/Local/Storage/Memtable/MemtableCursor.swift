@@ -47,7 +47,7 @@ package final class MemtableCursor: SourceCursor {
         self.memtable = memtable
         self.command = command
         self.isReversed = command.isReversed
-        self.wholeTokens = command.wholeTokens
+        self.wholeTokens = command.fullySelectedTokens
         self.nextCursor = memtable.firstCursor
         memtable.firstCursor = .passUnretained(self)
         nextCursor?.takeUnretainedValue().previousCursor = memtable.firstCursor
@@ -66,7 +66,7 @@ package final class MemtableCursor: SourceCursor {
     ///
     /// - Parameter version: nil for a new row.
     @inline(never)
-    func keep(_ version: RowVersion?, of row: MemtableRow, in changed: MemtablePartition) {
+    func preserve(_ version: RowVersion?, of row: MemtableRow, in changed: MemtablePartition) {
         var next: MemtableCursor? = self
         while let cursor = next {
             next = cursor.nextCursor?.takeUnretainedValue()
@@ -84,7 +84,7 @@ package final class MemtableCursor: SourceCursor {
 
     package func nextPartition() throws(StorageError) -> SourceStep {
         while let next = advance() {
-            if next.rowCount == 0 && next.rest == nil { continue }
+            if next.rowCount == 0 && next.extras == nil { continue }
             partition = next
             if earlierVersions != nil { earlierVersions = nil }
             lastPosition = max(lastPosition, next.lastPosition)
@@ -94,7 +94,7 @@ package final class MemtableCursor: SourceCursor {
                 try memtable.staticRow(of: next, scratch: &staticScratch)
                 ?? UnsafeRawBufferPointer(start: nil, count: 0)
             slices = command.slices(of: token, key)
-            if next.rest != nil || !rangeDeletions.isEmpty { rangeDeletions = wantedRanges(of: next) }
+            if next.extras != nil || !rangeDeletions.isEmpty { rangeDeletions = selectedRangeDeletions(of: next) }
             sliceIndex = 0
             currentRow = nil
             rowPosition = nil
@@ -171,8 +171,8 @@ package final class MemtableCursor: SourceCursor {
         return found.position
     }
 
-    private func wantedRanges(of partition: MemtablePartition) -> [RangeDeletion] {
-        guard let rest = partition.rest, rest.rangesNumber > 0 else { return [] }
+    private func selectedRangeDeletions(of partition: MemtablePartition) -> [RangeDeletion] {
+        guard let rest = partition.extras, rest.rangesNumber > 0 else { return [] }
         let all: RangeDeletions = memtable.ranges[rest.rangesNumber - 1]
         if slices.count == 1, slices[0] == .everything { return all.ranges }
         var wanted: [RangeDeletion] = []
@@ -240,7 +240,7 @@ package final class MemtableCursor: SourceCursor {
 
     package var maximumTimestamp: Int64 { memtable.statistics.maximumTimestamp }
 
-    package func passRows(before bound: [UInt8]) {
+    package func skipRows(before bound: [UInt8]) {
         guard !isReversed, currentRow != nil else { return }
         while sliceIndex < slices.count, !ByteOrder.precedes(bound, slices[sliceIndex].end) { sliceIndex += 1 }
         if sliceIndex < slices.count, ByteOrder.precedes(slices[sliceIndex].start, bound) {
@@ -250,7 +250,7 @@ package final class MemtableCursor: SourceCursor {
         rowPosition = nil
     }
 
-    package func passRows(from bound: [UInt8]) {
+    package func skipRows(from bound: [UInt8]) {
         guard isReversed, currentRow != nil else { return }
         while sliceIndex < slices.count, !ByteOrder.precedes(slices[slices.count - 1 - sliceIndex].start, bound) {
             sliceIndex += 1

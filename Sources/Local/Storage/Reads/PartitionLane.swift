@@ -51,23 +51,23 @@ package struct PartitionLane {
 
     /// Adds consecutive single-row partitions before `bound` to the batch. Returns false if there were none.
     @inline(__always)
-    mutating func take(before bound: UInt64, into batch: RowBatch) -> Bool {
+    mutating func consume(before bound: UInt64, into batch: RowBatch) -> Bool {
         let before: Int = batch.count
-        if let block { take(from: block, min(bound, end), batch) }
-        if let leaf { take(from: TreeNode(leaf), min(bound, end), batch) }
+        if let block { consume(from: block, min(bound, end), batch) }
+        if let leaf { consume(from: TreeNode(leaf), min(bound, end), batch) }
         guard batch.count > before else { return false }
         hasMoved = true
         return true
     }
 
-    private mutating func take(from block: Block.Directory, _ bound: UInt64, _ batch: RowBatch) {
+    private mutating func consume(from block: Block.Directory, _ bound: UInt64, _ batch: RowBatch) {
         var last: Int = min(block.count, index &+ batch.limit &- batch.count)
         // Check only the last token first: a sole lane always runs to the end of its block.
         if last > index, block.ordinal(last &- 1) >= bound {
             last = index
             while block.ordinal(last) < bound { last &+= 1 }
         }
-        let count: Int = PartitionLane.takeRows(of: block, index..<last, at: batch.now, batch.end)
+        let count: Int = PartitionLane.collectRows(of: block, index..<last, at: batch.now, batch.end)
         batch.count &+= count
         index &+= count
         ordinal = index < block.count ? block.ordinal(index) : 0
@@ -75,7 +75,7 @@ package struct PartitionLane {
 
     /// Writes the rows of consecutive segments that are complete single-row partitions, and returns their count.
     @inline(never)
-    private static func takeRows(
+    private static func collectRows(
         of block: Block.Directory, _ segments: Range<Int>, at now: Int64, _ first: UnsafeMutablePointer<RowBatch.Row>
     ) -> Int {
         var next: UnsafeMutablePointer<RowBatch.Row> = first
@@ -90,14 +90,14 @@ package struct PartitionLane {
         return unsafe next - first
     }
 
-    private mutating func take(from first: TreeNode, _ bound: UInt64, _ batch: RowBatch) {
+    private mutating func consume(from first: TreeNode, _ bound: UInt64, _ batch: RowBatch) {
         var last: Int = min(first.count, index &+ batch.limit &- batch.count)
         if last > index, unsafe first.prefixes[last &- 1] >= bound {
             last = index
             while unsafe first.prefixes[last] < bound { last &+= 1 }
         }
         let items = unsafe UnsafeBufferPointer(start: first.items + index, count: last &- index)
-        let taken: (count: Int, position: LogPosition) = PartitionLane.takeRows(of: items, at: batch.now, batch.end)
+        let taken: (count: Int, position: LogPosition) = PartitionLane.collectRows(of: items, at: batch.now, batch.end)
         var next = TreePosition(leaf: first.address, index: index &+ taken.count)
         ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
         (leaf, index, lastPosition) = (next.leaf, next.index, max(lastPosition, taken.position))
@@ -106,7 +106,7 @@ package struct PartitionLane {
 
     /// The equivalent for memtable partitions. It also returns their highest commit log position.
     @inline(never)
-    private static func takeRows(
+    private static func collectRows(
         of partitions: UnsafeBufferPointer<UnsafeMutableRawPointer>, at now: Int64,
         _ first: UnsafeMutablePointer<RowBatch.Row>
     ) -> (count: Int, position: LogPosition) {
@@ -118,7 +118,7 @@ package struct PartitionLane {
             if index &+ distance < partitions.count { unsafe martlet_prefetch(partitions[index &+ distance]) }
             let partition = MemtablePartition(unsafe partitions[index])
             partition.prefetchRow()
-            guard partition.rowCount == 1, partition.rest == nil, let only = partition.rows else { break }
+            guard partition.rowCount == 1, partition.extras == nil, let only = partition.rows else { break }
             let version: RowVersion = MemtableRow(only).newest
             guard version.older == nil, RowBatch.admits(version.body, at: now) else { break }
             unsafe next.pointee = RowBatch.Row(
@@ -143,7 +143,7 @@ extension [PartitionLane] {
                     bound = Swift.min(bound, Swift.max(lanes[index].ordinal, lanes[first].ordinal))
                     if lanes[index].ordinal < lanes[first].ordinal { first = index }
                 }
-                guard lanes[first].take(before: bound, into: batch), batch.count < batch.limit else { return }
+                guard lanes[first].consume(before: bound, into: batch), batch.count < batch.limit else { return }
                 if lanes[first].isAtEndOfBlock { extend(&lanes[first]) }
             }
         }

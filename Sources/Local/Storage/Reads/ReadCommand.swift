@@ -75,7 +75,7 @@ public struct ReadCommand: Sendable, Hashable {
     }
 
     /// The exclusive token bounds within which entire partitions are selected, or nil if there are none.
-    var wholeTokens: (after: Token, before: Token)? {
+    var fullySelectedTokens: (after: Token, before: Token)? {
         guard case .range(let start, let end) = partitions, slices.count == 1, slices[0].start.isEmpty,
             slices[0].isOpenEnded
         else { return nil }

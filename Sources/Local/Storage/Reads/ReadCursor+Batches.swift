@@ -5,7 +5,7 @@ import Environment
 extension ReadCursor {
     /// The approximate number of steps that a batch of reads may run before yielding the event loop.
     @inlinable
-    package static var stepsInAMillisecond: Int { 4_096 }
+    package static var stepsPerYield: Int { 4_096 }
 
     /// Advances over as many rows as the batch can accept. If the batch stays empty, call `step`.
     ///
@@ -14,12 +14,12 @@ extension ReadCursor {
     ///   - now: seconds since 1970. Rows that have expired by then are left to `step`.
     public func fill(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
         batch.begin(limit: limit, now: now)
-        guard later == nil, !letsSearchAhead else { return }
+        guard stagedSources == nil, !waitsForTombstoneScan else { return }
         if isInPartition {
             guard try addRowsOfPartition(to: batch) == .ended else { return }
             leavePartition()
         }
-        guard try movePartitions() else { return }
+        guard try advancePartitions() else { return }
         addPartitions(to: batch)
         guard batch.count == 0, sources.count == 1, sources[0].partition == .reached else { return }
         if try cursors[0].addPartitions(to: batch) {
@@ -32,13 +32,13 @@ extension ReadCursor {
     /// Like `fill`, but stays within the current partition.
     package func fillInPartition(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
         batch.begin(limit: limit, now: now)
-        if later == nil, !letsSearchAhead, isInPartition { _ = try addRowsOfPartition(to: batch) }
+        if stagedSources == nil, !waitsForTombstoneScan, isInPartition { _ = try addRowsOfPartition(to: batch) }
     }
 
     private enum Rest { case unknown, ended }
 
     private func addRowsOfPartition(to batch: RowBatch) throws(StorageError) -> Rest {
-        guard try moveRows() else { return .unknown }
+        guard try advanceRows() else { return .unknown }
         findFirstRow()
         guard let first = onRow.first else { return .ended }
         addRows(of: first, to: batch)
@@ -52,14 +52,14 @@ extension ReadCursor {
             if bound.isAfter(sources[index].clustering) { bound.clustering = sources[index].clustering }
         }
         #if PLANTS
-        if Plant.isOn(.batchOverlooksVersions) { bound.clustering = nil }
+        if InjectedBug.isEnabled(.batchOverlooksVersions) { bound.clustering = nil }
         #endif
         batch.arePartitions = false
         let cursor: any SourceCursor = cursors[first]
         if cursor.addRows(to: batch, before: bound) {
             sources[first].reach(cursor.clustering, cursor.row)
         } else {
-            sources[first].row = .wanted
+            sources[first].row = .needsAdvance
         }
     }
 
@@ -75,7 +75,7 @@ extension ReadCursor {
         lanes.merge(into: batch) { cursors[$0.source].extend(&$0, for: batch) }
         for lane in lanes where lane.hasMoved {
             cursors[lane.source].follow(lane)
-            sources[lane.source].partition = .wanted
+            sources[lane.source].partition = .needsAdvance
         }
     }
 }

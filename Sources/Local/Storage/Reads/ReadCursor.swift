@@ -23,8 +23,8 @@ public final class ReadCursor {
 
     /// The state of one source. It holds no references, so accessing it retains nothing.
     struct Source {
-        var partition: Place = .wanted
-        var row: Place = .wanted
+        var partition: IterationState = .needsAdvance
+        var row: IterationState = .needsAdvance
         var token: Token = .minimum
         /// Whether the source has returned any partition.
         var isPresent = false
@@ -39,9 +39,9 @@ public final class ReadCursor {
     }
 
     /// The state of a source's iteration over partitions or rows.
-    enum Place {
+    enum IterationState {
         /// The source must be advanced before it can be compared.
-        case wanted
+        case needsAdvance
         case reached
         case ended
     }
@@ -50,7 +50,7 @@ public final class ReadCursor {
     private(set) var cursors: [any SourceCursor]
     var sources: [Source]
     /// Sources of a single-row read that are opened only if the newer ones do not determine the result.
-    private(set) var later: StagedSources?
+    private(set) var stagedSources: StagedSources?
     /// Nil if the read is not measured.
     private let meter: ReadMeter?
     /// The number of SSTables that contained none of the requested partitions.
@@ -67,11 +67,11 @@ public final class ReadCursor {
     /// The known dead rows of the current partition, looked up on demand.
     private var deadPartition: DeadPartition?
     /// The number of rows in this partition that the caller has reported as dead.
-    private var calledDeadCount = 0
+    private var reportedDeadCount = 0
     /// Whether the next step must first wait for the background scan for dead rows.
-    private(set) var letsSearchAhead = false
+    private(set) var waitsForTombstoneScan = false
     /// The highest commit log position of the writes that made the skipped rows dead.
-    private var passedPosition: LogPosition = .start
+    private var skippedPosition: LogPosition = .start
 
     public private(set) var token: Token = .minimum
     /// The current partition's key; valid until the step to the next partition.
@@ -105,26 +105,26 @@ public final class ReadCursor {
         self.cursors = sources
         self.sources = Array(repeating: Source(), count: sources.count)
         self.isReversed = isReversed
-        self.later = later
+        self.stagedSources = later
     }
 
     /// Advances to the next partition or row.
     public func step() throws(StorageError) -> Step {
-        if later != nil, try !openStaged() { return .blocked }
-        if letsSearchAhead { return .blocked }
+        if stagedSources != nil, try !openStaged() { return .blocked }
+        if waitsForTombstoneScan { return .blocked }
         var shadowedCount: Int = 0
         while true {
             if isInPartition {
-                guard try moveRows() else { return .blocked }
+                guard try advanceRows() else { return .blocked }
                 if try mergeNextRow() { return .row }
                 if isInPartition {
                     shadowedCount &+= 1
                     // Only table reads yield, because callers that merge pages in memory cannot suspend.
-                    if shadowedCount == ReadCursor.stepsInAMillisecond, meter != nil || dead != nil { return .blocked }
+                    if shadowedCount == ReadCursor.stepsPerYield, meter != nil || dead != nil { return .blocked }
                     continue
                 }
             }
-            guard try movePartitions() else { return .blocked }
+            guard try advancePartitions() else { return .blocked }
             guard enterNextPartition() else { return .end }
             try mergePartition()
             return .partition
@@ -138,8 +138,8 @@ public final class ReadCursor {
 
     /// Loads the missing block or yields. Call it after `.blocked`.
     public func load() async throws(StorageError) {
-        if letsSearchAhead {
-            letsSearchAhead = false
+        if waitsForTombstoneScan {
+            waitsForTombstoneScan = false
             await dead?.wait()
             return
         }
@@ -154,13 +154,13 @@ public final class ReadCursor {
     /// An upper bound on the commit log positions of the data read so far. The data may be sent to clients and peers
     /// once the commit log is durable up to this position.
     public var lastPosition: LogPosition {
-        var last: LogPosition = passedPosition
+        var last: LogPosition = skippedPosition
         for cursor in cursors { last = max(last, cursor.lastPosition) }
         return last
     }
 
     /// Records the outcome of a finished or aborted read in the table's metrics.
-    package func noteEnd(rows: Int, tombstones: Int) {
+    package func recordCompletion(rows: Int, tombstones: Int) {
         meter?.end(sources: sources.count, absent: absentFileCount, rows: rows, tombstones: tombstones)
     }
 
@@ -172,20 +172,20 @@ public final class ReadCursor {
     // MARK: Partitions
 
     /// Advances every source that is not on a partition. Returns false if one is blocked.
-    func movePartitions() throws(StorageError) -> Bool {
-        for index in sources.indices where sources[index].partition == .wanted {
-            guard try movePartition(index) else { return false }
+    func advancePartitions() throws(StorageError) -> Bool {
+        for index in sources.indices where sources[index].partition == .needsAdvance {
+            guard try advancePartition(index) else { return false }
         }
         return true
     }
 
-    private func movePartition(_ index: Int) throws(StorageError) -> Bool {
+    private func advancePartition(_ index: Int) throws(StorageError) -> Bool {
         let cursor: any SourceCursor = cursors[index]
         switch try cursor.nextPartition() {
         case .ready:
             sources[index].partition = .reached
             sources[index].isPresent = true
-            sources[index].row = .wanted
+            sources[index].row = .needsAdvance
             sources[index].token = cursor.token
         case .end:
             sources[index].partition = .ended
@@ -214,8 +214,8 @@ public final class ReadCursor {
         key = cursors[first].key
         isInPartition = true
         isRowCurrent = false
-        if calledDeadCount > 0 { deadPartition = nil }
-        calledDeadCount = 0
+        if reportedDeadCount > 0 { deadPartition = nil }
+        reportedDeadCount = 0
         return true
     }
 
@@ -244,7 +244,7 @@ public final class ReadCursor {
     }
 
     func leavePartition() {
-        for index in active.all { sources[index].partition = .wanted }
+        for index in active.all { sources[index].partition = .needsAdvance }
         active.removeAll()
         isInPartition = false
         isRowCurrent = false
@@ -253,24 +253,24 @@ public final class ReadCursor {
     // MARK: Rows
 
     /// Advances every active source that is not on a row. Returns false if one is blocked.
-    func moveRows() throws(StorageError) -> Bool {
+    func advanceRows() throws(StorageError) -> Bool {
         if isRowCurrent {
-            passRow()
+            consumeRow()
             isRowCurrent = false
         }
-        for index in active.all where sources[index].row == .wanted {
-            guard try moveRow(index) else { return false }
+        for index in active.all where sources[index].row == .needsAdvance {
+            guard try advanceRow(index) else { return false }
         }
-        if passedBound != nil { passedBound = nil }
+        if skippedBound != nil { skippedBound = nil }
         return true
     }
 
-    private func moveRow(_ index: Int) throws(StorageError) -> Bool {
+    private func advanceRow(_ index: Int) throws(StorageError) -> Bool {
         let cursor: any SourceCursor = cursors[index]
         while true {
             switch try cursor.nextRow() {
             case .ready:
-                if passedBound != nil, isPassed(cursor) { continue }
+                if skippedBound != nil, isSkipped(cursor) { continue }
                 sources[index].reach(cursor.clustering, cursor.row)
             case .end: sources[index].row = .ended
             case .blocked:
@@ -282,8 +282,8 @@ public final class ReadCursor {
     }
 
     /// Marks the sources of the current row, which `mergeNextRow` found, for advancing.
-    private func passRow() {
-        for index in onRow.all { sources[index].row = .wanted }
+    private func consumeRow() {
+        for index in onRow.all { sources[index].row = .needsAdvance }
     }
 
     /// Indices of the sources that have the current row.
@@ -312,7 +312,7 @@ public final class ReadCursor {
             return true
         }
         deadRowCount &+= 1
-        if deadRowCount == ReadCursor.deadRowLimit { passDeadRows() }
+        if deadRowCount == ReadCursor.deadRowLimit { skipShadowedRows() }
         return false
     }
 
@@ -321,7 +321,7 @@ public final class ReadCursor {
 
     /// Makes each source of the current row skip the rows under a covering tombstone, if the source has no data newer
     /// than that tombstone.
-    private func passDeadRows() {
+    private func skipShadowedRows() {
         deadRowCount = 0
         let range: RangeDeletion? = ranges.range(covering: clustering)
         for index in onRow.all {
@@ -329,12 +329,12 @@ public final class ReadCursor {
             let newest: Int64 = cursor.maximumTimestamp
             if !partitionDeletion.isNone, partitionDeletion.timestamp >= newest {
                 if isReversed {
-                    cursor.passRows(from: [])
+                    cursor.skipRows(from: [])
                 } else {
-                    cursor.passRows(before: ClusteringBound.afterEverything)
+                    cursor.skipRows(before: ClusteringBound.afterEverything)
                 }
             } else if let range, range.deletion.timestamp >= newest {
-                if isReversed { cursor.passRows(from: range.start) } else { cursor.passRows(before: range.end) }
+                if isReversed { cursor.skipRows(from: range.start) } else { cursor.skipRows(before: range.end) }
             }
         }
     }
@@ -347,40 +347,40 @@ public final class ReadCursor {
     ///   - now: seconds since 1970.
     ///   - comparison: set if the skipped data must be visible to other replicas.
     /// - Returns: the skipped range including the current row, or nil if nothing is known about it.
-    package func passDead(at now: Int64, comparison: DeadComparison? = nil) -> DeadPassage? {
+    package func skipDeadRows(at now: Int64, comparison: DeadComparison? = nil) -> DeadRowSkip? {
         guard let dead, isRowCurrent else { return nil }
-        if calledDeadCount % ReadCursor.calledDeadLimit == 0 { deadPartition = dead.partition(token, key) }
-        calledDeadCount &+= 1
-        if calledDeadCount % ReadCursor.calledDeadLimit == 0 { meter?.suspectDead(token, key, clustering) }
+        if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { deadPartition = dead.partition(token, key) }
+        reportedDeadCount &+= 1
+        if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { meter?.suspectDead(token, key, clustering) }
         guard
-            let passage = deadPartition?.passage(
+            let passage = deadPartition?.skippableRows(
                 from: clustering, isReversed: isReversed, now: now, comparison: comparison)
         else {
-            letsSearchAhead = calledDeadCount % ReadCursor.patience == 0 && meter != nil
+            waitsForTombstoneScan = reportedDeadCount % ReadCursor.deadRowsPerWait == 0 && meter != nil
             return nil
         }
-        passedPosition = max(passedPosition, passage.position)
-        passedBound = passage.bound
-        for index in active.all where sources[index].row == .reached && isPassed(cursors[index]) {
+        skippedPosition = max(skippedPosition, passage.position)
+        skippedBound = passage.bound
+        for index in active.all where sources[index].row == .reached && isSkipped(cursors[index]) {
             let cursor: any SourceCursor = cursors[index]
-            if isReversed { cursor.passRows(from: passage.bound) } else { cursor.passRows(before: passage.bound) }
-            sources[index].row = .wanted
+            if isReversed { cursor.skipRows(from: passage.bound) } else { cursor.skipRows(before: passage.bound) }
+            sources[index].row = .needsAdvance
         }
         return passage
     }
 
     /// After this many reported dead rows, the cursor refreshes `deadPartition` and requests a background scan here.
-    private static var calledDeadLimit: Int { internalLimit(64, small: 2) }
+    private static var deadRowsPerRefresh: Int { internalLimit(64, small: 2) }
     /// After this many, the read waits for the scan, so that it does not count already scanned rows as tombstones.
-    private static let patience = 1_024
+    private static let deadRowsPerWait = 1_024
 
     /// Rows up to this bound are skipped, even if sources still return them.
-    private var passedBound: [UInt8]?
+    private var skippedBound: [UInt8]?
 
     /// Whether a source's current row is in the skipped range.
-    private func isPassed(_ cursor: any SourceCursor) -> Bool {
-        guard let passedBound else { return false }
-        let order: Int = passedBound.withUnsafeBytes { ByteOrder.compare(cursor.clustering, $0) }
+    private func isSkipped(_ cursor: any SourceCursor) -> Bool {
+        guard let skippedBound else { return false }
+        let order: Int = skippedBound.withUnsafeBytes { ByteOrder.compare(cursor.clustering, $0) }
         return isReversed ? order >= 0 : order < 0
     }
 
@@ -406,16 +406,16 @@ public final class ReadCursor {
     /// Opens more sources of a single-row read, newest first, until the row is determined. Returns false if one is
     /// blocked.
     private func openStaged() throws(StorageError) -> Bool {
-        guard var staged = later else { return true }
-        defer { later = staged.isDone ? nil : staged }
+        guard var staged = stagedSources else { return true }
+        defer { stagedSources = staged.isDone ? nil : staged }
         while true {
             while staged.observedCount < sources.count {
                 let index: Int = staged.observedCount
-                if sources[index].partition == .wanted {
-                    guard try movePartition(index) else { return false }
+                if sources[index].partition == .needsAdvance {
+                    guard try advancePartition(index) else { return false }
                 }
-                if sources[index].partition == .reached, sources[index].row == .wanted {
-                    guard try moveRow(index) else { return false }
+                if sources[index].partition == .reached, sources[index].row == .needsAdvance {
+                    guard try advanceRow(index) else { return false }
                 }
                 let source: Source = sources[index]
                 if source.partition == .reached {

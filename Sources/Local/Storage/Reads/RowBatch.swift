@@ -72,7 +72,7 @@ public final class RowBatch {
     /// The address for the next row.
     @inline(__always) var end: UnsafeMutablePointer<Row> { unsafe storage + count }
 
-    var roomForKeys: UnsafeMutableRawBufferPointer {
+    var freeKeySpace: UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(start: unsafe keys + keyByteCount, count: RowBatch.keyCapacity &- keyByteCount)
     }
 
@@ -127,7 +127,7 @@ public final class RowBatch {
 
     /// Copies a clustering key for the lifetime of the rows. Returns nil if there is no space.
     @inline(__always)
-    func keep(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+    func copyKey(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard clustering.count <= RowBatch.keyCapacity &- keyByteCount else { return nil }
         let place: UnsafeMutableRawPointer = unsafe keys + keyByteCount
         if let start = clustering.baseAddress { unsafe place.copyMemory(from: start, byteCount: clustering.count) }

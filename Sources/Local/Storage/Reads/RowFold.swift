@@ -43,7 +43,7 @@ struct RowFold: ~Copyable {
         } catch {
             throw .decoding(error)
         }
-        takeOutput()
+        swapBuffers()
     }
 
     /// Returns the surviving data, which may be empty. Valid until the next fold, and only while the versions are.
@@ -61,12 +61,12 @@ struct RowFold: ~Copyable {
         } catch {
             throw .decoding(error)
         }
-        takeOutput()
+        swapBuffers()
         return current
     }
 
     /// Makes the buffer just written the current version. The next merge writes to the other buffer.
-    private mutating func takeOutput() {
+    private mutating func swapBuffers() {
         if isFirstNext {
             current = first.withUnsafeBytes { $0 }
         } else {

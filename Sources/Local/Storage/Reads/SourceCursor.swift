@@ -55,10 +55,10 @@ package protocol SourceCursor: AnyObject {
 
     /// Hints that a forward read does not need the partition's rows before `bound`. The current row stays valid. The
     /// cursor may still return such rows.
-    func passRows(before bound: [UInt8])
+    func skipRows(before bound: [UInt8])
 
     /// Hints that a reversed read does not need the rows from `bound` onward.
-    func passRows(from bound: [UInt8])
+    func skipRows(from bound: [UInt8])
 
     /// Valid until the next call of `nextRow` or `nextPartition`.
     var clustering: UnsafeRawBufferPointer { get }
@@ -83,6 +83,6 @@ extension SourceCursor {
     package func follow(_ lane: PartitionLane) {}
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool { true }
     package func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool { true }
-    package func passRows(before bound: [UInt8]) {}
-    package func passRows(from bound: [UInt8]) {}
+    package func skipRows(before bound: [UInt8]) {}
+    package func skipRows(from bound: [UInt8]) {}
 }

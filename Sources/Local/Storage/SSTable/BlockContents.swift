@@ -8,7 +8,7 @@ enum BlockContents: Equatable {
     case index
     /// Rows or tombstones. Only the rows of the same partitions can decide which.
     case undecided
-    case nothingKnown
+    case unknown
 
     /// Examines a block until at most one kind remains possible.
     ///
@@ -18,7 +18,7 @@ enum BlockContents: Equatable {
     init(_ block: Block, at offset: Int) {
         var candidates = Candidates(offset: offset)
         for index in 0..<block.segmentCount {
-            candidates.look(at: block.segment(index))
+            candidates.examine(at: block.segment(index))
             if candidates.count < 2 { break }
         }
         switch (candidates.rows, candidates.deletions, candidates.index) {
@@ -26,7 +26,7 @@ enum BlockContents: Equatable {
         case (false, true, false): self = .deletions
         case (false, false, true): self = .index
         case (true, true, false): self = .undecided
-        default: self = .nothingKnown
+        default: self = .unknown
         }
     }
 
@@ -38,7 +38,7 @@ enum BlockContents: Equatable {
 
         var count: Int { (rows ? 1 : 0) + (deletions ? 1 : 0) + (index ? 1 : 0) }
 
-        mutating func look(at segment: BlockSegment) {
+        mutating func examine(at segment: BlockSegment) {
             let continuing: SegmentFlags = [.continuesBefore, .continuesAfter]
             if segment.flags.contains(.deletion) { rows = false }
             if !segment.flags.isDisjoint(with: [.staticRow, .hasStaticRow, .hasDeletions]) { deletions = false }
@@ -50,7 +50,7 @@ enum BlockContents: Equatable {
             while count > 1, found.next() {
                 if rows { rows = BlockContents.isRow(found.body) }
                 if deletions { deletions = BlockContents.isRange(found.body, from: found.clustering) }
-                if index { index = BlockContents.isPlace(found.body, before: offset) }
+                if index { index = BlockContents.isBlockLocation(found.body, before: offset) }
             }
         }
     }
@@ -78,7 +78,7 @@ enum BlockContents: Equatable {
         }
     }
 
-    private static func isPlace(_ body: UnsafeRawBufferPointer, before offset: Int) -> Bool {
+    private static func isBlockLocation(_ body: UnsafeRawBufferPointer, before offset: Int) -> Bool {
         let location = BlockLocation(body)
         guard location.offset >= 0, location.storedByteCount >= BlockEnvelope.trailerByteCount,
             location.storedByteCount <= offset, location.offset <= offset - location.storedByteCount

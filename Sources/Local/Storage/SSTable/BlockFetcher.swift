@@ -14,15 +14,15 @@ struct BlockFetcher {
     private var missingPart: BlockLocation?
     private var loadedPart: (offset: Int, filter: PartitionFilter?)?
     /// The last block that could not be read, and the error.
-    private var broken: (offset: Int, error: StorageError)?
+    private var failedBlock: (offset: Int, error: StorageError)?
     /// The last block read from disk. It is kept here so that the retried call finds it even if the cache had no space
     /// for it.
     private var loaded: (offset: Int, block: Block)?
     /// The last index block used at each depth below the root. A descent restarts after each `load`, and terminates
     /// only if the blocks that it has already passed are still available.
-    private var passed: [(offset: Int, block: Block)] = []
+    private var indexPath: [(offset: Int, block: Block)] = []
     /// The read-ahead buffer.
-    private var ahead: [UInt8] = []
+    private var readAheadBuffer: [UInt8] = []
     private var aheadOffset = 0
     private var readAhead: Int
     private let decompressor: BlockDecompressor
@@ -41,23 +41,23 @@ struct BlockFetcher {
         if let loaded, loaded.offset == location.offset { return loaded.block }
         if let cache {
             if let block = cache.find(table.id, location.offset) { return block }
-            if let block = try takeAhead(location) { return block }
+            if let block = try blockFromReadAhead(location) { return block }
             if let block = try table.readCachedBlock(location, cache) { return block }
-        } else if let block = try takeAhead(location) {
+        } else if let block = try blockFromReadAhead(location) {
             return block
         }
         try table.check(location)
-        if let broken, broken.offset == location.offset { throw broken.error }
+        if let failedBlock, failedBlock.offset == location.offset { throw failedBlock.error }
         missing = location
         return nil
     }
 
     /// Like `block`, for an index block. The root's children have depth 0.
     mutating func indexBlock(_ location: BlockLocation, depth: Int) throws(StorageError) -> Block? {
-        if depth < passed.count, passed[depth].offset == location.offset { return passed[depth].block }
+        if depth < indexPath.count, indexPath[depth].offset == location.offset { return indexPath[depth].block }
         guard let block = try block(location) else { return nil }
-        while passed.count <= depth { passed.append((location.offset, block)) }
-        passed[depth] = (location.offset, block)
+        while indexPath.count <= depth { indexPath.append((location.offset, block)) }
+        indexPath[depth] = (location.offset, block)
         return block
     }
 
@@ -83,7 +83,7 @@ struct BlockFetcher {
             (loadedPart, missingPart) = ((location.offset, nil), nil)
             return
         }
-        let part: PartitionFilter? = bytes.withUnsafeBytes { table.takeFilterPart($0, at: location.offset, cache) }
+        let part: PartitionFilter? = bytes.withUnsafeBytes { table.decodeFilterPart($0, at: location.offset, cache) }
         loadedPart = (location.offset, part)
         missingPart = nil
     }
@@ -95,16 +95,16 @@ struct BlockFetcher {
         let count: Int = min(max(location.storedByteCount, readAhead), table.byteCount - location.offset)
         let bytes: [UInt8] = try await read(count, at: location)
         guard bytes.count >= location.storedByteCount else {
-            let damage = BlockDamage(offset: location.offset, reason: "the file ends inside a block")
-            let error: StorageError = table.damaged(damage)
-            broken = (location.offset, error)
+            let damage = BlockCorruption(offset: location.offset, reason: "the file ends inside a block")
+            let error: StorageError = table.reportCorruption(damage)
+            failedBlock = (location.offset, error)
             throw error
         }
         missing = nil
-        ahead = bytes
+        readAheadBuffer = bytes
         aheadOffset = location.offset
         if readAhead > 0 { readAhead = min(readAhead * 2, BlockFetcher.largestReadAhead) }
-        _ = try takeAhead(location)
+        _ = try blockFromReadAhead(location)
     }
 
     /// Reads a block and the bytes after it. An unreadable sector counts as corruption of the block that contains it.
@@ -115,21 +115,21 @@ struct BlockFetcher {
             guard error.isUnreadable else { throw StorageError(error) }
             if count > location.storedByteCount { return try await read(location.storedByteCount, at: location) }
             let reason = "the disk cannot read a block (\(error))"
-            let damage: StorageError = table.damaged(BlockDamage(offset: location.offset, reason: reason))
-            broken = (location.offset, damage)
+            let damage: StorageError = table.reportCorruption(BlockCorruption(offset: location.offset, reason: reason))
+            failedBlock = (location.offset, damage)
             throw damage
         }
     }
 
     /// Decodes a block from the read-ahead buffer, if it is there.
-    private mutating func takeAhead(_ location: BlockLocation) throws(StorageError) -> Block? {
+    private mutating func blockFromReadAhead(_ location: BlockLocation) throws(StorageError) -> Block? {
         let start: Int = location.offset &- aheadOffset
-        guard start >= 0, location.storedByteCount > 0, start <= ahead.count,
-            location.storedByteCount <= ahead.count - start
+        guard start >= 0, location.storedByteCount > 0, start <= readAheadBuffer.count,
+            location.storedByteCount <= readAheadBuffer.count - start
         else { return nil }
         let table: SSTable = self.table
         let decompressor: BlockDecompressor = self.decompressor
-        let block: Block = try ahead.span.bytes.withUnsafeBytes { (bytes) throws(StorageError) in
+        let block: Block = try readAheadBuffer.span.bytes.withUnsafeBytes { (bytes) throws(StorageError) in
             try table.decode(
                 UnsafeRawBufferPointer(rebasing: bytes[start..<(start + location.storedByteCount)]),
                 at: location.offset, decompressor)

@@ -52,7 +52,7 @@ struct BlockSearch {
 
         /// Whether bytes with a matching checksum really are a payload. Any length is plausible for zstd, so a few
         /// candidates per TiB have a matching checksum by chance.
-        func isOf(_ payload: UnsafeRawBufferPointer) -> Bool {
+        func matchesFrame(_ payload: UnsafeRawBufferPointer) -> Bool {
             kind == .plain || kind == .lz4
                 || ZSTD_findFrameCompressedSize(payload.baseAddress, payload.count) == payload.count
         }
@@ -65,7 +65,7 @@ struct BlockSearch {
         bytes.withUnsafeBytes { bytes in
             guard let base = bytes.baseAddress, start >= 0 else { return nil }
             var checked: Int = start
-            var sum: UInt32 = place(start)
+            var sum: UInt32 = offsetChecksum(start)
             var trailer: Int = start
             while trailer + BlockEnvelope.trailerByteCount <= bytes.count {
                 if let found = Trailer(base + trailer), found.fits(trailer - start) {
@@ -74,7 +74,7 @@ struct BlockSearch {
                     checked = trailer
                     if Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[trailer..<covered]), seed: sum)
                         == found.checksum,
-                        found.isOf(UnsafeRawBufferPointer(rebasing: bytes[start..<trailer]))
+                        found.matchesFrame(UnsafeRawBufferPointer(rebasing: bytes[start..<trailer]))
                     {
                         return covered + 4
                     }
@@ -103,7 +103,7 @@ struct BlockSearch {
             }
             return sum == found.checksum ? start..<end : nil
         }
-        while starts.count <= trailer { starts.append(~place(starts.count)) }
+        while starts.count <= trailer { starts.append(~offsetChecksum(starts.count)) }
         // Compression never makes a block larger.
         let least: Int = max(first, trailer - found.rawByteCount)
         steps += trailer - least
@@ -120,7 +120,7 @@ struct BlockSearch {
                         start &-= 1
                         state = ReversedChecksum.step(state, back: bytes[start], table)
                         if state == starts[start], found.fits(trailer - start),
-                            found.isOf(UnsafeRawBufferPointer(rebasing: bytes[start..<trailer]))
+                            found.matchesFrame(UnsafeRawBufferPointer(rebasing: bytes[start..<trailer]))
                         {
                             return start..<end
                         }
@@ -132,7 +132,7 @@ struct BlockSearch {
     }
 
     /// The checksum of the file offset of `index`, which seeds the checksum of a block that starts there.
-    private func place(_ index: Int) -> UInt32 {
+    private func offsetChecksum(_ index: Int) -> UInt32 {
         var place: UInt64 = UInt64(truncatingIfNeeded: offset + index).bigEndian
         return withUnsafeBytes(of: &place) { Checksum.crc32c($0) }
     }

@@ -24,7 +24,7 @@ final class BlockOutput {
     var offset: Int { pendingOffset + pending.count }
 
     func appendData(_ raw: UnsafeRawBufferPointer, isPacked: Bool) -> BlockLocation {
-        if training?.isOver == false, let made = training?.add(raw), dataCompressor.begin(with: made) {
+        if training?.isFinished == false, let made = training?.add(raw), dataCompressor.begin(with: made) {
             dictionary = made
         }
         return BlockEnvelope.append(raw, at: offset, isPacked: isPacked, compressor: dataCompressor, to: &pending)
@@ -66,7 +66,7 @@ final class BlockTreeWriter {
     private static let rootByteCountLimit: Int = 2 * 1_024
 
     private let output: BlockOutput
-    private let form: SSTableForm
+    private let format: SSTableFormat
     private let blockByteCount: Int
     /// The size at which an index block is cut.
     private let indexByteCount: Int
@@ -86,9 +86,9 @@ final class BlockTreeWriter {
     private(set) var blockCount = 0
 
     /// - Parameter hasRows: whether the bodies are rows rather than range tombstones.
-    init(output: BlockOutput, form: SSTableForm, blockByteCount: Int, hasRows: Bool) {
+    init(output: BlockOutput, form: SSTableFormat, blockByteCount: Int, hasRows: Bool) {
         self.output = output
-        self.form = form
+        self.format = form
         self.blockByteCount = blockByteCount
         self.indexByteCount = form == .first ? blockByteCount : min(blockByteCount, BlockTreeWriter.indexByteCountLimit)
         self.data = form == .first ? BlockBuilder() : PackedBlockBuilder(hasRows: hasRows)
@@ -137,8 +137,8 @@ final class BlockTreeWriter {
             if !levels[level].isEmpty { cutIndex(level) }
             level += 1
         }
-        let isTooLarge: Bool = form != .first && levels[level].byteCount > BlockTreeWriter.rootByteCountLimit
-        if isTooLarge, levels.count < Int(TreeWalk.heightLimit) {
+        let isTooLarge: Bool = format != .first && levels[level].byteCount > BlockTreeWriter.rootByteCountLimit
+        if isTooLarge, levels.count < Int(BlockIndexCursor.heightLimit) {
             cutIndex(level)
             level += 1
         }
@@ -150,15 +150,15 @@ final class BlockTreeWriter {
         // A packed block's in-memory size is already known. Other blocks are stored in their in-memory layout.
         let memoryByteCount: Int = data.byteCount
         let location: BlockLocation = data.finish { bytes in
-            rawByteCount += form == .first ? bytes.count : memoryByteCount
-            return output.appendData(bytes, isPacked: form != .first)
+            rawByteCount += format == .first ? bytes.count : memoryByteCount
+            return output.appendData(bytes, isPacked: format != .first)
         }
         blockCount += 1
         add(separator, location, to: 0)
     }
 
     private func add(_ separator: Separator, _ location: BlockLocation, to level: Int) {
-        let isGrowing: Bool = form == .first ? level == 1 : level + 1 == Int(TreeWalk.heightLimit)
+        let isGrowing: Bool = format == .first ? level == 1 : level + 1 == Int(BlockIndexCursor.heightLimit)
         if levels[level].byteCount >= indexByteCount, !isGrowing { cutIndex(level) }
         levels[level].add(separator, location)
     }

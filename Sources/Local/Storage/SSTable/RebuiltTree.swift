@@ -50,7 +50,7 @@ struct RebuiltTree: ~Copyable {
             copy.copyMemory(from: bytes)
             return copy
         }
-        do throws(BlockDamage) {
+        do throws(BlockCorruption) {
             return BlockTree(root: try Block(adopting: memory, at: 0), height: 1)
         } catch {
             return nil
@@ -72,8 +72,8 @@ struct RebuiltTree: ~Copyable {
         // The start of the hole is enough to make a read fail.
         let location = BlockLocation(offset: hole.offset, storedByteCount: min(hole.storedByteCount, 4_096))
         let isTornBehind: Bool = previous?.continuesAfter ?? false
-        if isTornBehind, let ordinal = previous?.last.ordinal { note(ordinal...ordinal) }
-        if let next, next.continuesBefore { note(next.first.ordinal...next.first.ordinal) }
+        if isTornBehind, let ordinal = previous?.last.ordinal { markLost(ordinal...ordinal) }
+        if let next, next.continuesBefore { markLost(next.first.ordinal...next.first.ordinal) }
         var first = Separator()
         if let previous {
             first = previous.last
@@ -81,11 +81,11 @@ struct RebuiltTree: ~Copyable {
             if first.ordinal < previous.last.ordinal { return }
         }
         guard let next else {
-            if isEveryHoleLoss { note(first.ordinal...UInt64.max) }
+            if isEveryHoleLoss { markLost(first.ordinal...UInt64.max) }
             return index.add(first, location)
         }
         let isApart: Bool = next.first.ordinal > first.ordinal
-        if isEveryHoleLoss, isApart { note(first.ordinal...(next.first.ordinal - 1)) }
+        if isEveryHoleLoss, isApart { markLost(first.ordinal...(next.first.ordinal - 1)) }
         // Nothing can be missing between partitions with adjacent tokens.
         guard isApart || isTornBehind || next.continuesBefore else { return }
         if RebuiltTree.precedes(first, next.first) {
@@ -96,7 +96,7 @@ struct RebuiltTree: ~Copyable {
         }
     }
 
-    private mutating func note(_ ordinals: ClosedRange<UInt64>) {
+    private mutating func markLost(_ ordinals: ClosedRange<UInt64>) {
         lost.append(Token(ordinal: ordinals.lowerBound)...Token(ordinal: ordinals.upperBound))
     }
 

@@ -106,7 +106,7 @@ extension SSTable {
         if let only = tree.only {
             location = only
         } else {
-            guard let place = tree.root.floor(ordinal, key, clustering) ?? tree.root.firstPlace else {
+            guard let place = tree.root.floor(ordinal, key, clustering) ?? tree.root.firstPosition else {
                 throw .damaged(file: path, offset: byteCount, reason: "an index is empty")
             }
             location = BlockLocation(place.body)
@@ -114,7 +114,7 @@ extension SSTable {
         var level: UInt8 = tree.height
         while level > 1 {
             guard let index = try block(location, cache) else { return nil }
-            guard let place = index.floor(ordinal, key, clustering) ?? index.firstPlace else {
+            guard let place = index.floor(ordinal, key, clustering) ?? index.firstPosition else {
                 throw .damaged(file: path, offset: location.offset, reason: "an index block is empty")
             }
             location = BlockLocation(place.body)

@@ -33,7 +33,7 @@ extension SSTable {
     private static func open(
         path: String, file: any DiskFile, clip: ClosedRange<Token>, of table: UUID?
     ) async throws(StorageError) -> SSTable {
-        let parts: SSTableParts = try await SSTableParts(path: path, file: file, tailByteCount: tailByteCount)
+        let parts: SSTableMetadataReader = try await SSTableMetadataReader(path: path, file: file, tailByteCount: tailByteCount)
         let footer: SSTableFooter = parts.footer
         // Without statistics or a Bloom filter, assume that the SSTable may contain anything.
         var flaw: StorageError?
@@ -58,7 +58,7 @@ extension SSTable {
             deletions = BlockTree(root: try await parts.readBlock(root), height: footer.deletionsHeight)
         }
         return SSTable(
-            path: path, file: file, form: footer.form, clip: clip, statistics: statistics, rows: rows,
+            path: path, file: file, form: footer.format, clip: clip, statistics: statistics, rows: rows,
             deletions: deletions, filter: filter, dictionary: try await parts.readDictionary(), flaw: flaw)
     }
 }
@@ -71,14 +71,14 @@ extension SSTableStatistics {
         (firstToken, lastToken) = (.minimum, .maximum)
         (minClustering, maxClustering) = ([], ClusteringBound.afterEverything)
         (minLocalDeletionSeconds, maxLocalDeletionSeconds) = (.min, .max)
-        isAllMortal = false
+        isAllDeletedOrExpiring = false
         partitionCount = byteCount / 64 + 1
         (tombstoneCount, partitionDeletionCount, rangeDeletionCount, staticRowCount) = (1, 1, 1, 1)
     }
 }
 
 /// Reads the metadata at the end of an SSTable, usually with a single disk read.
-private struct SSTableParts {
+private struct SSTableMetadataReader {
     let path: String
     let file: any DiskFile
     let footer: SSTableFooter
@@ -102,9 +102,9 @@ private struct SSTableParts {
             }
         }
         tailOffset = offset
-        do throws(BlockDamage) {
+        do throws(BlockCorruption) {
             guard tail.count == size - offset else {
-                throw BlockDamage(offset: size, reason: "the file is shorter than it says")
+                throw BlockCorruption(offset: size, reason: "the file is shorter than it says")
             }
             footer = try SSTableFooter([UInt8](tail.suffix(SSTableFooter.largestByteCount)), endingAt: size)
         } catch {
@@ -124,7 +124,7 @@ private struct SSTableParts {
     func readFilter() async throws(StorageError) -> StoredFilter {
         guard let location = footer.filter else { return .none }
         let bytes: [UInt8] = try await read(location)
-        if footer.form != .first, bytes.first == 0 {
+        if footer.format != .first, bytes.first == 0 {
             guard let parts = FilterParts(bytes.span.bytes, fileByteCount: file.byteCount) else {
                 throw .damaged(file: path, offset: location.offset, reason: "the parts of the filter are invalid")
             }
@@ -133,7 +133,7 @@ private struct SSTableParts {
         guard let filter = bytes.withUnsafeBytes({ PartitionFilter($0) }) else {
             throw .damaged(file: path, offset: location.offset, reason: "the filter is invalid")
         }
-        return .whole(filter)
+        return .unpartitioned(filter)
     }
 
     /// Returns nil if the SSTable has no dictionary. A corrupt dictionary makes the SSTable unreadable.
@@ -154,8 +154,8 @@ private struct SSTableParts {
 
     func readBlock(_ location: BlockLocation) async throws(StorageError) -> Block {
         let stored: [UInt8] = try await readStored(location)
-        do throws(BlockDamage) {
-            return try stored.span.bytes.withUnsafeBytes { (bytes) throws(BlockDamage) in
+        do throws(BlockCorruption) {
+            return try stored.span.bytes.withUnsafeBytes { (bytes) throws(BlockCorruption) in
                 // Index blocks are written without the dictionary.
                 try BlockEnvelope.openBlock(bytes, at: location.offset, decompressor: decompressor)
             }
@@ -184,8 +184,8 @@ private struct SSTableParts {
     private func open(
         _ stored: [UInt8], at location: BlockLocation
     ) throws(StorageError) -> UnsafeMutableRawBufferPointer {
-        do throws(BlockDamage) {
-            return try stored.span.bytes.withUnsafeBytes { (bytes) throws(BlockDamage) in
+        do throws(BlockCorruption) {
+            return try stored.span.bytes.withUnsafeBytes { (bytes) throws(BlockCorruption) in
                 try BlockEnvelope.open(bytes, at: location.offset, decompressor: decompressor)
             }
         } catch {

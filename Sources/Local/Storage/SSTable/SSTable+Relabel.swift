@@ -15,7 +15,7 @@ extension SSTable {
         } catch let error as DiskError {
             failure = StorageError(error)
         } catch {
-            let damage: BlockDamage? = error as? BlockDamage
+            let damage: BlockCorruption? = error as? BlockCorruption
             failure = .damaged(file: path, offset: damage?.offset ?? 0, reason: damage?.reason ?? "\(error)")
         }
         await file.close()
@@ -29,7 +29,7 @@ extension SSTable {
         var block: [UInt8] = try await file.read(location.storedByteCount, at: location.offset)
         let payloadCount: Int = block.count - BlockEnvelope.trailerByteCount
         guard payloadCount >= tableIDOffsets.upperBound, block[payloadCount] == BlockKind.plain.rawValue else {
-            throw BlockDamage(offset: location.offset, reason: "the statistics are invalid")
+            throw BlockCorruption(offset: location.offset, reason: "the statistics are invalid")
         }
         block.replaceSubrange(tableIDOffsets, with: table.bytes)
         block.removeLast(4)

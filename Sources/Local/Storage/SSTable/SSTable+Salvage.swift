@@ -39,7 +39,7 @@ extension SSTable {
     private static func salvage(
         _ path: String, _ file: any DiskFile, _ clip: ClosedRange<Token>, _ owner: UUID
     ) async throws(StorageError) -> SalvagedTable? {
-        var finds: SalvageFinds = try await find(in: file, of: owner, dictionary: nil)
+        var finds: SalvageScan = try await find(in: file, of: owner, dictionary: nil)
         // The dictionary follows all blocks that were compressed with it, so those need a second pass.
         if finds.hasUnreadBlocks, let dictionary = finds.dictionary {
             finds = try await find(in: file, of: owner, dictionary: dictionary)
@@ -49,7 +49,7 @@ extension SSTable {
             finds.statistics ?? SSTableStatistics(unknownOf: owner, byteCount: file.byteCount)
         let table = SSTable(
             path: path, file: file,
-            form: finds.statistics?.formVersion == SSTableStatistics.packedForm ? .packed : .first,
+            form: finds.statistics?.encodingVersion == SSTableStatistics.packedVersion ? .packed : .first,
             clip: clip, statistics: statistics, rows: trees.rows, deletions: trees.deletions, filter: .none,
             dictionary: finds.dictionary, lostInSalvage: trees.lost)
         return SalvagedTable(table: table, lost: trees.lost.clamped(to: clip))
@@ -58,16 +58,16 @@ extension SSTable {
     /// Scans every part of the file before its footer.
     private static func find(
         in file: any DiskFile, of owner: UUID, dictionary: BlockDictionary?
-    ) async throws(StorageError) -> SalvageFinds {
+    ) async throws(StorageError) -> SalvageScan {
         let decompressor = BlockDecompressor()
-        var chain = BlockChain(file)
-        var finds = SalvageFinds(owner: owner, dictionary: dictionary)
+        var chain = BlockScanner(file)
+        var finds = SalvageScan(owner: owner, dictionary: dictionary)
         while let part = try await chain.next() {
             switch part {
-            case .damage(let hole): finds.addHole(hole)
+            case .corrupt(let hole): finds.addHole(hole)
             case .block(let location):
-                do throws(BlockDamage) {
-                    try chain.withStored(location) { (stored) throws(BlockDamage) in
+                do throws(BlockCorruption) {
+                    try chain.withStored(location) { (stored) throws(BlockCorruption) in
                         try finds.add(stored, at: location, decompressor)
                     }
                 } catch {
@@ -117,7 +117,7 @@ struct FoundBlock {
 }
 
 /// Collects the results of a sequential salvage scan and rebuilds the SSTable's trees from them.
-struct SalvageFinds {
+struct SalvageScan {
     private let owner: UUID
     private(set) var statistics: SSTableStatistics?
     private(set) var dictionary: BlockDictionary?
@@ -154,9 +154,9 @@ struct SalvageFinds {
     /// Adds an intact part of the file.
     mutating func add(
         _ stored: UnsafeRawBufferPointer, at location: BlockLocation, _ decompressor: BlockDecompressor
-    ) throws(BlockDamage) {
+    ) throws(BlockCorruption) {
         let block: Block
-        do throws(BlockDamage) {
+        do throws(BlockCorruption) {
             block = try BlockEnvelope.openBlock(
                 stored, at: location.offset, decompressor: decompressor, dictionary: dictionary)
         } catch {
@@ -172,7 +172,7 @@ struct SalvageFinds {
     private mutating func addOther(_ bytes: UnsafeRawBufferPointer) {
         if let found = BlockDictionary(bytes) {
             dictionary = found
-        } else if let found = SalvageFinds.statistics([UInt8](bytes.prefix(64 * 1_024))), found.tableID == owner {
+        } else if let found = SalvageScan.statistics([UInt8](bytes.prefix(64 * 1_024))), found.tableID == owner {
             statistics = found
         } else {
             // Bloom filter parts are interleaved with the data blocks.
@@ -186,7 +186,7 @@ struct SalvageFinds {
         let contents = BlockContents(block, at: location.offset)
         switch contents {
         case .index: return
-        case .nothingKnown: return addHole(location)
+        case .unknown: return addHole(location)
         case .undecided: undecided.append((blocks.count, (0..<block.segmentCount).map { block.ordinal($0) }))
         case .rows:
             for index in 0..<block.segmentCount where block.segment(index).flags.contains(.hasDeletions) {
@@ -209,12 +209,12 @@ struct SalvageFinds {
 
     /// Returns nil if there are no rows.
     mutating func makeTrees() -> (rows: BlockTree, deletions: BlockTree?, lost: TokenRanges)? {
-        let guesses: [Int] = decide()
-        if isAllThere {
+        let guesses: [Int] = classifyUndecided()
+        if isComplete {
             holes = []
         } else if !holes.isEmpty {
             // The deciding evidence may be in a hole. Losing rows is better than reading tombstones as rows.
-            for place in guesses { blocks[place].contents = .nothingKnown }
+            for place in guesses { blocks[place].contents = .unknown }
             holes = (holes + guesses.map { blocks[$0].location }).sorted { $0.offset < $1.offset }
         }
         let rows: [FoundBlock] = blocks.filter { $0.contents == .rows }
@@ -236,7 +236,7 @@ struct SalvageFinds {
     /// Classifies the ambiguous blocks. A block holds tombstones if all its partitions are flagged as having some.
     ///
     /// - Returns: the indexes in `blocks` of those that are assumed to hold rows for lack of other evidence.
-    private mutating func decide() -> [Int] {
+    private mutating func classifyUndecided() -> [Int] {
         let deleted: Set<UInt64> = Set(deletedOrdinals)
         var guesses: [Int] = []
         for (place, ordinals) in undecided {
@@ -249,7 +249,7 @@ struct SalvageFinds {
     }
 
     /// Whether the counts found match the statistics, which means that the holes contained no data blocks.
-    private var isAllThere: Bool {
+    private var isComplete: Bool {
         guard let statistics else { return false }
         var (partitionCount, rowCount, rangeCount): (Int, Int, Int) = (0, 0, 0)
         for block in blocks where block.contents == .rows {

@@ -25,7 +25,7 @@ extension SSTable {
 
     /// Returns the end offset of the data blocks that start with a smaller ordinal.
     private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
-        var walk: TreeWalk = TreeWalk(rows)
+        var walk: BlockIndexCursor = BlockIndexCursor(rows)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while true {
             switch try walk.seek(ordinal, start, start, &fetcher) {

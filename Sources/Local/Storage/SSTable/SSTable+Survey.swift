@@ -6,15 +6,15 @@ extension SSTable {
     /// Reads every block and returns the token ranges that have unreadable data.
     ///
     /// - Throws: errors other than corruption, such as a disk failure or a closed file.
-    func survey() async throws(StorageError) -> TokenRanges {
-        var lost: TokenRanges = try await survey(rows)
-        if let deletions { lost = lost.union(try await survey(deletions)) }
+    func findUnreadableTokens() async throws(StorageError) -> TokenRanges {
+        var lost: TokenRanges = try await findUnreadableTokens(rows)
+        if let deletions { lost = lost.union(try await findUnreadableTokens(deletions)) }
         return lost.union(lostInSalvage).clamped(to: clip)
     }
 
-    private func survey(_ tree: BlockTree) async throws(StorageError) -> TokenRanges {
+    private func findUnreadableTokens(_ tree: BlockTree) async throws(StorageError) -> TokenRanges {
         var fetcher = BlockFetcher(self, cache: nil, isScan: true)
-        var walk = TreeWalk(tree)
+        var walk = BlockIndexCursor(tree)
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
         var isFirst = true
         var lost: [ClosedRange<Token>] = []
@@ -22,7 +22,7 @@ extension SSTable {
         var damageStart: UInt64?
         while true {
             do throws(StorageError) {
-                let movement: TreeWalk.Movement =
+                let movement: BlockIndexCursor.Movement =
                     isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher)
                 switch movement {
                 case .blocked:
@@ -35,7 +35,7 @@ extension SSTable {
                 }
             } catch {
                 guard case .damaged = error else { throw error }
-                let first: UInt64 = walk.passOver()
+                let first: UInt64 = walk.skipUnreadableBlock()
                 damageStart = damageStart ?? first
                 isFirst = false
                 continue
@@ -55,7 +55,7 @@ extension SSTable {
     }
 
     /// Returns the data block at the position of `walk`, or nil if it is corrupt.
-    private func block(at walk: TreeWalk, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
+    private func block(at walk: BlockIndexCursor, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
         guard let location = walk.location else { return nil }
         do throws(StorageError) {
             if let block = try fetcher.block(location) { return block }

@@ -34,7 +34,7 @@ extension SSTable {
 
     private func verifyChecksums(of tree: BlockTree) async throws(StorageError) {
         var fetcher: BlockFetcher = BlockFetcher(self, cache: nil, isScan: false)
-        var walk: TreeWalk = TreeWalk(tree)
+        var walk: BlockIndexCursor = BlockIndexCursor(tree)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         var window: (offset: Int, bytes: [UInt8]) = (0, [])
         var isFirst: Bool = true
@@ -65,7 +65,7 @@ extension SSTable {
             let location: BlockLocation = filterParts[index]
             try check(location)
             let bytes: [UInt8] = try await readBytes(location.storedByteCount, at: location.offset)
-            guard bytes.withUnsafeBytes({ takeFilterPart($0, at: location.offset, nil) }) != nil else {
+            guard bytes.withUnsafeBytes({ decodeFilterPart($0, at: location.offset, nil) }) != nil else {
                 throw .damaged(file: path, offset: location.offset, reason: "a part of the filter is corrupt")
             }
         }
@@ -75,11 +75,11 @@ extension SSTable {
         _ tree: BlockTree, _ check: inout TreeCheck, _ body: (UnsafeRawBufferPointer) throws(StorageError) -> Void
     ) async throws(StorageError) {
         var fetcher = BlockFetcher(self, cache: nil, isScan: true)
-        var walk = TreeWalk(tree)
+        var walk = BlockIndexCursor(tree)
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
         var isFirst = true
         while true {
-            let movement: TreeWalk.Movement =
+            let movement: BlockIndexCursor.Movement =
                 isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher)
             switch movement {
             case .end: return

@@ -20,7 +20,7 @@ public final class SSTable: Sendable {
     let rows: BlockTree
     /// The tree of partition and range tombstones. Nil if there are none.
     let deletions: BlockTree?
-    package let form: SSTableForm
+    package let format: SSTableFormat
     /// The zstd compression dictionary, if any.
     let dictionary: BlockDictionary?
     private let filter: PartitionFilter?
@@ -30,22 +30,22 @@ public final class SSTable: Sendable {
     private let lowOrdinal: UInt64
     private let highOrdinal: UInt64
     private let whenUnused = Hook<@Sendable (String) -> Void>()
-    private let whenDamaged = Hook<@Sendable (StorageError) -> Void>()
+    private let corruptionObserver = Hook<@Sendable (StorageError) -> Void>()
     /// Non-fatal corruption found while opening. Rewriting the SSTable fixes it.
-    package let flaw: StorageError?
+    package let toleratedCorruption: StorageError?
     /// The tokens that a salvage found incomplete. The rebuilt trees do not show which partitions lost their deletions.
     let lostInSalvage: TokenRanges
 
     private static let nextID = Atomic<UInt64>(1)
 
     init(
-        path: String, file: any DiskFile, form: SSTableForm, clip: ClosedRange<Token>, statistics: SSTableStatistics,
+        path: String, file: any DiskFile, form: SSTableFormat, clip: ClosedRange<Token>, statistics: SSTableStatistics,
         rows: BlockTree, deletions: BlockTree?, filter: StoredFilter, dictionary: BlockDictionary?,
         flaw: StorageError? = nil, lostInSalvage: TokenRanges = .none
     ) {
-        self.form = form
+        self.format = form
         self.dictionary = dictionary
-        self.flaw = flaw
+        self.toleratedCorruption = flaw
         self.lostInSalvage = lostInSalvage
         self.id = SSTable.nextID.wrappingAdd(1, ordering: .relaxed).oldValue
         self.path = path
@@ -57,7 +57,7 @@ public final class SSTable: Sendable {
         self.deletions = deletions
         switch filter {
         case .none: (self.filter, self.filterParts) = (nil, nil)
-        case .whole(let filter): (self.filter, self.filterParts) = (filter, nil)
+        case .unpartitioned(let filter): (self.filter, self.filterParts) = (filter, nil)
         case .parts(let parts): (self.filter, self.filterParts) = (nil, parts)
         }
         self.lowOrdinal = max(clip.lowerBound.ordinal, statistics.firstToken.ordinal)
@@ -72,8 +72,8 @@ public final class SSTable: Sendable {
     package var generation: UInt64 { statistics.generation }
 
     /// Whether rewriting the SSTable would upgrade its format.
-    func isOlder(than form: SSTableForm) -> Bool {
-        self.form < form || self.form == .first && statistics.formVersion != SSTableStatistics.currentForm
+    func isOlder(than form: SSTableFormat) -> Bool {
+        self.format < form || self.format == .first && statistics.encodingVersion != SSTableStatistics.currentVersion
     }
 
     /// The token range of the visible partitions, or nil if there are none.
@@ -122,25 +122,25 @@ public final class SSTable: Sendable {
         guard let scratch = cache.scratch(location.storedByteCount),
             let count = file.readIfCached(into: scratch, at: location.offset), count == location.storedByteCount
         else { return nil }
-        return takeFilterPart(UnsafeRawBufferPointer(scratch), at: location.offset, cache)
+        return decodeFilterPart(UnsafeRawBufferPointer(scratch), at: location.offset, cache)
     }
 
     /// Verifies, decodes and caches a filter part. If it is corrupt, notifies the observer and returns nil; reads skip
     /// it.
-    func takeFilterPart(
+    func decodeFilterPart(
         _ stored: UnsafeRawBufferPointer, at offset: Int, _ cache: BlockCache?
     ) -> PartitionFilter? {
         let decompressor: BlockDecompressor = cache?.decompressor ?? BlockDecompressor()
-        do throws(BlockDamage) {
+        do throws(BlockCorruption) {
             let raw = try BlockEnvelope.open(stored, at: offset, decompressor: decompressor)
             defer { raw.deallocate() }
             guard let part = PartitionFilter(UnsafeRawBufferPointer(raw)) else {
-                throw BlockDamage(offset: offset, reason: "a part of the filter is invalid")
+                throw BlockCorruption(offset: offset, reason: "a part of the filter is invalid")
             }
             cache?.insert(part, id, offset)
             return part
         } catch {
-            _ = damaged(error)
+            _ = reportCorruption(error)
             return nil
         }
     }
@@ -156,8 +156,8 @@ public final class SSTable: Sendable {
     }
 
     /// Registers an observer for the first corruption that a read finds. It may be called on any thread.
-    func watch(_ hear: @escaping @Sendable (StorageError) -> Void) {
-        whenDamaged.set(hear)
+    func observeCorruption(_ hear: @escaping @Sendable (StorageError) -> Void) {
+        corruptionObserver.set(hear)
     }
 
     /// Marks the SSTable as no longer live. When the last reference is released, `whenUnused` is called on that thread
@@ -172,9 +172,9 @@ public final class SSTable: Sendable {
     }
 
     /// Returns the error for corruption that a read found, and notifies the observer.
-    func damaged(_ damage: BlockDamage) -> StorageError {
+    func reportCorruption(_ damage: BlockCorruption) -> StorageError {
         let error: StorageError = .damaged(file: path, offset: damage.offset, reason: damage.reason)
-        let hear: (@Sendable (StorageError) -> Void)? = whenDamaged.take()
+        let hear: (@Sendable (StorageError) -> Void)? = corruptionObserver.take()
         hear?(error)
         return error
     }
@@ -184,7 +184,7 @@ public final class SSTable: Sendable {
         guard location.offset >= 0, location.storedByteCount >= BlockEnvelope.trailerByteCount,
             location.storedByteCount <= byteCount, location.offset <= byteCount - location.storedByteCount
         else {
-            throw damaged(BlockDamage(offset: max(0, location.offset), reason: "an index points outside the file"))
+            throw reportCorruption(BlockCorruption(offset: max(0, location.offset), reason: "an index points outside the file"))
         }
     }
 
@@ -192,11 +192,11 @@ public final class SSTable: Sendable {
     func decode(
         _ stored: UnsafeRawBufferPointer, at offset: Int, _ decompressor: BlockDecompressor
     ) throws(StorageError) -> Block {
-        do throws(BlockDamage) {
+        do throws(BlockCorruption) {
             return try BlockEnvelope.openBlock(
                 stored, at: offset, decompressor: decompressor, dictionary: dictionary)
         } catch {
-            throw damaged(error)
+            throw reportCorruption(error)
         }
     }
 
@@ -224,7 +224,7 @@ public final class SSTable: Sendable {
 /// The in-memory part of an SSTable's Bloom filter.
 enum StoredFilter {
     case none
-    case whole(PartitionFilter)
+    case unpartitioned(PartitionFilter)
     case parts(FilterParts)
 }
 
@@ -238,6 +238,6 @@ struct BlockTree: Sendable {
     init(root: Block, height: UInt8) {
         self.root = root
         self.height = height
-        only = root.firstPlace.flatMap { root.place(after: $0) == nil ? BlockLocation($0.body) : nil }
+        only = root.firstPosition.flatMap { root.position(after: $0) == nil ? BlockLocation($0.body) : nil }
     }
 }

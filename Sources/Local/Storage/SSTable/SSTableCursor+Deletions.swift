@@ -14,8 +14,8 @@ extension SSTableCursor {
     func fetchDeletions() throws(StorageError) -> Bool {
         guard let tree = table.deletions else { throw lostDeletions() }
         while true {
-            var walk: TreeWalk = deletionsWalk ?? TreeWalk(tree)
-            let movement: TreeWalk.Movement
+            var walk: BlockIndexCursor = deletionsWalk ?? BlockIndexCursor(tree)
+            let movement: BlockIndexCursor.Movement
             switch deletionsStage {
             case .done: return true
             case .fetch(let isFirst):
@@ -61,7 +61,7 @@ extension SSTableCursor {
             let range: StoredRange = try StoredRange(ranges.body, table)
             let rangeStart: UnsafeRawBufferPointer = ranges.clustering
             if end.withUnsafeBytes({ ByteOrder.compare(rangeStart, $0) >= 0 }) { return }
-            if meetsSlice(rangeStart, range.end) {
+            if intersectsSlice(rangeStart, range.end) {
                 rangeDeletions.append(
                     RangeDeletion(start: [UInt8](rangeStart), end: [UInt8](range.end), deletion: range.deletion))
             }
@@ -70,7 +70,7 @@ extension SSTableCursor {
         if segment.flags.contains(.continuesAfter) { deletionsStage = .advance }
     }
 
-    private func meetsSlice(_ start: UnsafeRawBufferPointer, _ end: UnsafeRawBufferPointer) -> Bool {
+    private func intersectsSlice(_ start: UnsafeRawBufferPointer, _ end: UnsafeRawBufferPointer) -> Bool {
         guard let slice = slices.firstEnding(after: start) else { return false }
         return slice.start.withUnsafeBytes { ByteOrder.compare(end, $0) > 0 }
     }

@@ -13,7 +13,7 @@ extension SSTableCursor {
         /// Moves to the partition's adjacent block.
         case advance
         /// Fetches the block at `location` and seeks to its near end.
-        case fetchNeighbour
+        case fetchAdjacent
         /// Steps through the current segment.
         case step
         case done
@@ -35,15 +35,15 @@ extension SSTableCursor {
             case .locate:
                 let slice: ClusteringSlice = slices[sliceIndex]
                 let target: [UInt8] = command.isReversed ? slice.end : slice.start
-                let movement: TreeWalk.Movement =
+                let movement: BlockIndexCursor.Movement =
                     try target.span.bytes.withUnsafeBytes { (target) throws(StorageError) in
                         try walk.seek(ordinal, key, target, &fetcher)
                     }
-                if try !take(movement, then: .fetchSlice) { return .blocked }
+                if try !apply(movement, then: .fetchSlice) { return .blocked }
             case .advance:
-                let movement: TreeWalk.Movement =
+                let movement: BlockIndexCursor.Movement =
                     command.isReversed ? try walk.previous(&fetcher) : try walk.next(&fetcher)
-                if try !take(movement, then: .fetchNeighbour) { return .blocked }
+                if try !apply(movement, then: .fetchAdjacent) { return .blocked }
             case .fetchSlice:
                 guard let segment = try fetchSegment() else { return .blocked }
                 if command.isReversed {
@@ -54,7 +54,7 @@ extension SSTableCursor {
                 } else {
                     rowStage = segment.flags.contains(.continuesAfter) ? .advance : .done
                 }
-            case .fetchNeighbour:
+            case .fetchAdjacent:
                 guard let segment = try fetchSegment() else { return .blocked }
                 if command.isReversed { rows.beginBackwards(segment) } else { rows.begin(segment) }
                 rowStage = .step
@@ -64,7 +64,7 @@ extension SSTableCursor {
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
         let isOpen: Bool = !command.isReversed && slices[sliceIndex].isOpenEnded && bound.clustering == nil
-        while let clustering = batch.keep(rows.clustering),
+        while let clustering = batch.copyKey(rows.clustering),
             batch.add(clustering: clustering, body: rows.body, before: bound)
         {
             if isOpen { rows.addFollowing(to: batch) }
@@ -75,7 +75,7 @@ extension SSTableCursor {
 
     package var maximumTimestamp: Int64 { table.statistics.maxTimestamp }
 
-    package func passRows(before bound: [UInt8]) {
+    package func skipRows(before bound: [UInt8]) {
         guard !command.isReversed, case .step = rowStage else { return }
         while sliceIndex < slices.count, !ByteOrder.precedes(bound, slices[sliceIndex].end) { sliceIndex += 1 }
         rowStage = sliceIndex < slices.count ? .slice : .done
@@ -84,7 +84,7 @@ extension SSTableCursor {
         }
     }
 
-    package func passRows(from bound: [UInt8]) {
+    package func skipRows(from bound: [UInt8]) {
         guard command.isReversed, case .step = rowStage else { return }
         while sliceIndex >= 0, !ByteOrder.precedes(slices[sliceIndex].start, bound) { sliceIndex -= 1 }
         rowStage = sliceIndex >= 0 ? .slice : .done
@@ -92,7 +92,7 @@ extension SSTableCursor {
     }
 
     /// Returns false if blocked.
-    private func take(_ movement: TreeWalk.Movement, then stage: RowStage) throws(StorageError) -> Bool {
+    private func apply(_ movement: BlockIndexCursor.Movement, then stage: RowStage) throws(StorageError) -> Bool {
         switch movement {
         case .blocked: return false
         case .end: throw lostPartition()

@@ -10,7 +10,7 @@ package final class SSTableCursor: SourceCursor {
     /// The state of `nextPartition`.
     enum PartitionStage {
         /// Checks the Bloom filter for a single-partition read.
-        case ask(Token)
+        case checkFilter(Token)
         /// Finds the block where the selected partitions start.
         case seek
         /// Fetches the block at `location` and enters it.
@@ -41,7 +41,7 @@ package final class SSTableCursor: SourceCursor {
     let command: ReadCommand
     var fetcher: BlockFetcher
     private var stage: PartitionStage = .seek
-    var walk: TreeWalk
+    var walk: BlockIndexCursor
     /// The data block that `walk` points to.
     var location = BlockLocation(offset: 0, storedByteCount: 0)
     /// The block that contains the current row.
@@ -55,7 +55,7 @@ package final class SSTableCursor: SourceCursor {
     /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
     /// The start and the error of a skipped corrupt range, kept until its end is known.
-    private var passed: (ordinal: UInt64, reason: StorageError)?
+    private var skippedCorruption: (ordinal: UInt64, reason: StorageError)?
 
     package private(set) var token: Token = .minimum
     package private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -75,22 +75,22 @@ package final class SSTableCursor: SourceCursor {
 
     // Tombstone collection state.
     var deletionsStage: DeletionsStage = .seek
-    var deletionsWalk: TreeWalk?
+    var deletionsWalk: BlockIndexCursor?
     var deletionsLocation = BlockLocation(offset: 0, storedByteCount: 0)
 
     init(_ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil) {
         self.avoided = avoided
         self.table = table
         self.command = command
-        self.wholeTokens = command.wholeTokens
-        self.walk = TreeWalk(table.rows)
+        self.wholeTokens = command.fullySelectedTokens
+        self.walk = BlockIndexCursor(table.rows)
         if case .one(let token, _) = command.partitions {
             self.isOnePartition = true
             self.fetcher = BlockFetcher(table, cache: cache, isScan: false)
             if !table.mightContain(token) {
                 stage = .ended
             } else if table.filterParts != nil {
-                stage = .ask(token)
+                stage = .checkFilter(token)
             }
         } else {
             self.isOnePartition = false
@@ -118,7 +118,7 @@ package final class SSTableCursor: SourceCursor {
                 return try findPartition()
             } catch {
                 guard case .damaged = error, avoided != nil else { throw error }
-                try passOver(error)
+                try skipCorruptBlock(error)
             }
         }
     }
@@ -135,7 +135,7 @@ package final class SSTableCursor: SourceCursor {
         guard !hasLeftBlock, let left = block, batch.hold(left) else { return }
         stage = .advance
         var next: Block?
-        if let movement = try? walk.next(&fetcher), take(movement, .first), case .fetch = stage {
+        if let movement = try? walk.next(&fetcher), apply(movement, .first), case .fetch = stage {
             next = try? fetcher.block(location)
         }
         lane.enter(next)
@@ -150,29 +150,29 @@ package final class SSTableCursor: SourceCursor {
     }
 
     /// Skips the block that could not be read.
-    private func passOver(_ reason: StorageError) throws(StorageError) {
+    private func skipCorruptBlock(_ reason: StorageError) throws(StorageError) {
         let first: UInt64
         switch stage {
-        case .seek, .advance: first = walk.passOver()
+        case .seek, .advance: first = walk.skipUnreadableBlock()
         case .fetch: first = walk.ordinal ?? 0
-        case .ask, .scan, .skip, .header, .deletions, .ready, .ended: throw reason
+        case .checkFilter, .scan, .skip, .header, .deletions, .ready, .ended: throw reason
         }
-        passed = passed ?? (first, reason)
+        skippedCorruption = skippedCorruption ?? (first, reason)
         stage = .advance
     }
 
     /// Once the end of a skipped range is known, checks that it is within `avoided`. Previously unknown corruption must
     /// not drop data silently.
-    private func checkPassed(upTo block: Block?) throws(StorageError) {
-        guard let passed, let avoided else { return }
-        self.passed = nil
+    private func checkSkippedRange(upTo block: Block?) throws(StorageError) {
+        guard let skippedCorruption, let avoided else { return }
+        self.skippedCorruption = nil
         var last: UInt64 = block?.ordinal(0) ?? .max
-        if let block, !block.segment(0).flags.contains(.continuesBefore), last > passed.ordinal { last -= 1 }
-        let (clip, end): (ClosedRange<Token>, Token) = (table.clip, Token(ordinal: max(last, passed.ordinal)))
-        let start = Token(ordinal: passed.ordinal)
+        if let block, !block.segment(0).flags.contains(.continuesBefore), last > skippedCorruption.ordinal { last -= 1 }
+        let (clip, end): (ClosedRange<Token>, Token) = (table.clip, Token(ordinal: max(last, skippedCorruption.ordinal)))
+        let start = Token(ordinal: skippedCorruption.ordinal)
         guard clip.overlaps(start...end), !avoided.contains((start...end).clamped(to: clip)) else { return }
         stage = .ended
-        throw passed.reason
+        throw skippedCorruption.reason
     }
 
     private func findPartition() throws(StorageError) -> SourceStep {
@@ -180,7 +180,7 @@ package final class SSTableCursor: SourceCursor {
             switch stage {
             case .ready: return .ready
             case .ended: return .end
-            case .ask(let token):
+            case .checkFilter(let token):
                 guard let answer = fetcher.mayContain(token.ordinal) else { return .blocked }
                 stage = answer ? .seek : .ended
             case .seek: if try !seekStart() { return .blocked }
@@ -188,7 +188,7 @@ package final class SSTableCursor: SourceCursor {
                 guard let next = try fetcher.block(location) else { return .blocked }
                 block = next
                 hasLeftBlock = false
-                try checkPassed(upTo: next)
+                try checkSkippedRange(upTo: next)
                 try enter(next, entry)
             case .scan: scan()
             case .advance:
@@ -196,17 +196,17 @@ package final class SSTableCursor: SourceCursor {
                 case .blocked: return .blocked
                 case .end:
                     stage = .ended
-                    try checkPassed(upTo: nil)
+                    try checkSkippedRange(upTo: nil)
                 case .moved(let next):
                     location = next
                     stage = .fetch(.first)
                 }
             case .skip:
                 let end = ClusteringBound.afterEverything
-                let movement: TreeWalk.Movement = try end.span.bytes.withUnsafeBytes { (end) throws(StorageError) in
+                let movement: BlockIndexCursor.Movement = try end.span.bytes.withUnsafeBytes { (end) throws(StorageError) in
                     try walk.seek(ordinal, key, end, &fetcher)
                 }
-                if !take(movement, .afterPartition) { return .blocked }
+                if !apply(movement, .afterPartition) { return .blocked }
             case .header: if try !fetchHeader() { return .blocked }
             case .deletions:
                 if try !fetchDeletions() { return .blocked }
@@ -231,7 +231,7 @@ package final class SSTableCursor: SourceCursor {
     }
 
     /// Returns false if blocked.
-    private func take(_ movement: TreeWalk.Movement, _ entry: Entry) -> Bool {
+    private func apply(_ movement: BlockIndexCursor.Movement, _ entry: Entry) -> Bool {
         switch movement {
         case .blocked: return false
         case .end: stage = .ended
@@ -256,12 +256,12 @@ package final class SSTableCursor: SourceCursor {
             key = []
         }
         let ordinal: UInt64 = token.ordinal
-        let movement: TreeWalk.Movement = try key.span.bytes.withUnsafeBytes { (key) throws(StorageError) in
+        let movement: BlockIndexCursor.Movement = try key.span.bytes.withUnsafeBytes { (key) throws(StorageError) in
             try clustering.span.bytes.withUnsafeBytes { (clustering) throws(StorageError) in
                 try walk.seek(ordinal, key, clustering, &fetcher)
             }
         }
-        return take(movement, .start)
+        return apply(movement, .start)
     }
 
     private func enter(_ block: Block, _ entry: Entry) throws(StorageError) {
@@ -367,7 +367,7 @@ package final class SSTableCursor: SourceCursor {
     /// Fetches the partition's first block for its static row. Returns false if blocked.
     private func fetchHeader() throws(StorageError) -> Bool {
         if headerLocation == nil {
-            var walk = TreeWalk(table.rows)
+            var walk = BlockIndexCursor(table.rows)
             let start = UnsafeRawBufferPointer(start: nil, count: 0)
             switch try walk.seek(ordinal, key, start, &fetcher) {
             case .blocked: return false

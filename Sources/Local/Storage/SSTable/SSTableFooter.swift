@@ -15,7 +15,7 @@ struct SSTableFooter: Equatable {
     /// "MRTLTSST".
     static let magic: UInt64 = 0x4D52_544C_5453_5354
 
-    var form: SSTableForm
+    var format: SSTableFormat
     var dictionary: BlockLocation?
     var dataRoot: BlockLocation
     var deletionsRoot: BlockLocation?
@@ -24,16 +24,16 @@ struct SSTableFooter: Equatable {
     var dataHeight: UInt8
     var deletionsHeight: UInt8
 
-    var byteCount: Int { SSTableFooter.byteCount(form) }
+    var byteCount: Int { SSTableFooter.byteCount(format) }
 
-    static func byteCount(_ form: SSTableForm) -> Int {
+    static func byteCount(_ form: SSTableFormat) -> Int {
         form == .first ? largestByteCount - locationByteCount : largestByteCount
     }
 
     func write(to writer: inout ByteWriter, at offset: Int) {
         let start: Int = writer.count
         let none = BlockLocation(offset: 0, storedByteCount: 0)
-        let first: [BlockLocation] = form == .first ? [] : [dictionary ?? none]
+        let first: [BlockLocation] = format == .first ? [] : [dictionary ?? none]
         for location in first + [dataRoot, deletionsRoot ?? none, filter ?? none, statistics] {
             writer.write(UInt64(location.offset))
             writer.write(UInt32(truncatingIfNeeded: location.storedByteCount))
@@ -41,7 +41,7 @@ struct SSTableFooter: Equatable {
         writer.write(dataHeight)
         writer.write(deletionsHeight)
         writer.write(UInt16(0))
-        writer.write(form.rawValue)
+        writer.write(format.rawValue)
         let sum: UInt32 = writer.withUnsafeBytes { bytes in
             BlockEnvelope.checksum(of: UnsafeRawBufferPointer(rebasing: bytes[start...]), at: offset)
         }
@@ -54,9 +54,9 @@ struct SSTableFooter: Equatable {
     /// - Parameters:
     ///   - tail: the last bytes of the file, at least `largestByteCount` unless the file is shorter.
     ///   - end: the file size.
-    init(_ tail: [UInt8], endingAt end: Int) throws(BlockDamage) {
-        func damage(_ reason: String) -> BlockDamage {
-            BlockDamage(offset: max(0, end - SSTableFooter.largestByteCount), reason: reason)
+    init(_ tail: [UInt8], endingAt end: Int) throws(BlockCorruption) {
+        func damage(_ reason: String) -> BlockCorruption {
+            BlockCorruption(offset: max(0, end - SSTableFooter.largestByteCount), reason: reason)
         }
         let least: Int = SSTableFooter.byteCount(.first)
         guard tail.count >= least else { throw damage("the file is too short for a footer") }
@@ -66,8 +66,8 @@ struct SSTableFooter: Equatable {
         guard magic == SSTableFooter.magic else { throw damage("the file does not end like an SSTable") }
         // A newer format's checksum is at the same position, but cannot be verified because the footer's start is
         // unknown.
-        guard let form = SSTableForm(rawValue: number) else {
-            throw damage("its version is \(number), and this release reads up to \(SSTableForm.newest.rawValue)")
+        guard let form = SSTableFormat(rawValue: number) else {
+            throw damage("its version is \(number), and this release reads up to \(SSTableFormat.newest.rawValue)")
         }
         let byteCount: Int = SSTableFooter.byteCount(form)
         guard tail.count >= byteCount else { throw damage("the file is too short for a footer") }
@@ -78,10 +78,10 @@ struct SSTableFooter: Equatable {
         guard last[4..<8].reduce(0, { $0 << 8 | UInt32($1) }) == sum else {
             throw damage("the checksum of the footer does not match")
         }
-        let heights: ClosedRange<UInt8> = 1...(form == .first ? 2 : TreeWalk.heightLimit)
+        let heights: ClosedRange<UInt8> = 1...(form == .first ? 2 : BlockIndexCursor.heightLimit)
         do throws(DecodingError) {
             var reader = ByteReader(bytes.span.bytes)
-            self.form = form
+            self.format = form
             self.dictionary = form == .first ? nil : try SSTableFooter.readLocation(&reader)
             let dataRoot: BlockLocation? = try SSTableFooter.readLocation(&reader)
             self.deletionsRoot = try SSTableFooter.readLocation(&reader)
@@ -110,10 +110,10 @@ struct SSTableFooter: Equatable {
     }
 
     init(
-        form: SSTableForm, dictionary: BlockLocation?, dataRoot: BlockLocation, deletionsRoot: BlockLocation?,
+        form: SSTableFormat, dictionary: BlockLocation?, dataRoot: BlockLocation, deletionsRoot: BlockLocation?,
         filter: BlockLocation?, statistics: BlockLocation, dataHeight: UInt8, deletionsHeight: UInt8
     ) {
-        self.form = form
+        self.format = form
         self.dictionary = dictionary
         self.dataRoot = dataRoot
         self.deletionsRoot = deletionsRoot

@@ -4,9 +4,9 @@ package enum SSTableName {
     package static func file(_ generation: UInt64) -> String { "\(generation).sst" }
 
     /// The name of an SSTable while it is being written.
-    package static func temporary(_ generation: UInt64) -> String { file(generation) + temporaryEnding }
+    package static func temporary(_ generation: UInt64) -> String { file(generation) + temporarySuffix }
 
-    static let temporaryEnding = ".tmp"
+    static let temporarySuffix = ".tmp"
 
     /// Parses the generation from a complete SSTable's name. Returns nil for other names.
     package static func generation(of name: String) -> UInt64? {

@@ -4,13 +4,13 @@ internal import Primitives
 /// The encoding of the statistics (docs/formats/sstable.md, Statistics).
 extension SSTableStatistics {
     /// Version 2 adds the partition histograms.
-    package static let currentForm: UInt8 = 2
-    private static let firstForm: UInt8 = 1
+    package static let currentVersion: UInt8 = 2
+    private static let firstVersion: UInt8 = 1
     /// The version for packed SSTables. It uses variable-length integers and has no key sketch.
-    static let packedForm: UInt8 = 3
+    static let packedVersion: UInt8 = 3
 
     func write(to writer: inout ByteWriter) {
-        writer.write(SSTableStatistics.currentForm)
+        writer.write(SSTableStatistics.currentVersion)
         writer.write(tableID.high)
         writer.write(tableID.low)
         writer.write(generation)
@@ -22,7 +22,7 @@ extension SSTableStatistics {
         writer.write(maxTimestamp)
         writer.write(minLocalDeletionSeconds)
         writer.write(maxLocalDeletionSeconds)
-        writer.write(UInt8(isAllMortal ? 1 : 0))
+        writer.write(UInt8(isAllDeletedOrExpiring ? 1 : 0))
         writer.write(firstToken.value)
         writer.write(lastToken.value)
         for bytes in [firstKey, lastKey, minClustering, maxClustering] {
@@ -46,11 +46,11 @@ extension SSTableStatistics {
     init(_ bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let version: UInt8 = try reader.readUInt8()
-        if version == SSTableStatistics.packedForm {
+        if version == SSTableStatistics.packedVersion {
             self = try SSTableStatistics(packed: &reader)
             return
         }
-        guard version == SSTableStatistics.firstForm || version == SSTableStatistics.currentForm else {
+        guard version == SSTableStatistics.firstVersion || version == SSTableStatistics.currentVersion else {
             throw .invalid(offset: 0, what: "statistics of an unknown version")
         }
         let high: UInt64 = try reader.readUInt64()
@@ -64,7 +64,7 @@ extension SSTableStatistics {
         maxTimestamp = try reader.readInt64()
         minLocalDeletionSeconds = try reader.readInt64()
         maxLocalDeletionSeconds = try reader.readInt64()
-        isAllMortal = try reader.readUInt8() != 0
+        isAllDeletedOrExpiring = try reader.readUInt8() != 0
         firstToken = Token(try reader.readInt64())
         lastToken = Token(try reader.readInt64())
         firstKey = try reader.readArray(try reader.readLength())
@@ -74,8 +74,8 @@ extension SSTableStatistics {
         try readCounts(&reader, isPacked: false)
         tombstoneDropTimes = try TombstoneHistogram(from: &reader)
         keySketch = try KeySketch(from: &reader)
-        formVersion = version
-        guard version == SSTableStatistics.currentForm else { return }
+        encodingVersion = version
+        guard version == SSTableStatistics.currentVersion else { return }
         partitionByteCounts = try LogHistogram(from: &reader)
         partitionCellCounts = try LogHistogram(from: &reader)
     }

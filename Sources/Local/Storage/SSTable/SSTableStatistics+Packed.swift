@@ -4,7 +4,7 @@ internal import Primitives
 /// The encoding of the statistics of packed SSTables (docs/formats/sstable.md, Statistics).
 extension SSTableStatistics {
     func writePacked(to writer: inout ByteWriter) {
-        writer.write(SSTableStatistics.packedForm)
+        writer.write(SSTableStatistics.packedVersion)
         writer.write(tableID.high)
         writer.write(tableID.low)
         writer.writeUnsignedVint(generation)
@@ -12,7 +12,7 @@ extension SSTableStatistics {
         writer.writeUnsignedVint(UInt64(level))
         for moment in [createdSeconds, repairedAtSeconds, minTimestamp, maxTimestamp] { writer.writeVint(moment) }
         for moment in [minLocalDeletionSeconds, maxLocalDeletionSeconds] { writer.writeVint(moment) }
-        writer.write(UInt8(isAllMortal ? 1 : 0))
+        writer.write(UInt8(isAllDeletedOrExpiring ? 1 : 0))
         writer.write(firstToken.value)
         writer.write(lastToken.value)
         for bytes in [firstKey, lastKey, minClustering, maxClustering] {
@@ -36,7 +36,7 @@ extension SSTableStatistics {
         let high: UInt64 = try reader.readUInt64()
         let low: UInt64 = try reader.readUInt64()
         self.init(tableID: UUID(high: high, low: low), generation: try reader.readUnsignedVint())
-        formVersion = SSTableStatistics.packedForm
+        encodingVersion = SSTableStatistics.packedVersion
         logPosition = try reader.readUnsignedVint()
         level = UInt32(truncatingIfNeeded: try reader.readUnsignedVint())
         createdSeconds = try reader.readVint()
@@ -45,7 +45,7 @@ extension SSTableStatistics {
         maxTimestamp = try reader.readVint()
         minLocalDeletionSeconds = try reader.readVint()
         maxLocalDeletionSeconds = try reader.readVint()
-        isAllMortal = try reader.readUInt8() != 0
+        isAllDeletedOrExpiring = try reader.readUInt8() != 0
         firstToken = Token(try reader.readInt64())
         lastToken = Token(try reader.readInt64())
         firstKey = try reader.readArray(try reader.readLength())

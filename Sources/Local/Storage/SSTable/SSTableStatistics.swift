@@ -21,7 +21,7 @@ package struct SSTableStatistics: Sendable, Equatable {
     package var minLocalDeletionSeconds: Int64 = .max
     package var maxLocalDeletionSeconds: Int64 = .min
     /// Whether all data is deleted or expires by `maxLocalDeletionSeconds`.
-    package var isAllMortal = true
+    package var isAllDeletedOrExpiring = true
 
     package var firstToken: Token = .maximum
     package var lastToken: Token = .minimum
@@ -49,7 +49,7 @@ package struct SSTableStatistics: Sendable, Equatable {
     package var partitionByteCounts = LogHistogram()
     package var partitionCellCounts = LogHistogram()
     /// The version of the statistics encoding.
-    package var formVersion: UInt8 = SSTableStatistics.currentForm
+    package var encodingVersion: UInt8 = SSTableStatistics.currentVersion
 
     package init(tableID: UUID, generation: UInt64) {
         self.tableID = tableID
@@ -75,7 +75,7 @@ package struct SSTableStatistics: Sendable, Equatable {
         if timestamp > maxTimestamp { maxTimestamp = timestamp }
     }
 
-    mutating func addDeath(at seconds: Int64) {
+    mutating func addDeletionTime(at seconds: Int64) {
         if seconds < minLocalDeletionSeconds { minLocalDeletionSeconds = seconds }
         if seconds > maxLocalDeletionSeconds { maxLocalDeletionSeconds = seconds }
         tombstoneCount &+= 1
@@ -84,7 +84,7 @@ package struct SSTableStatistics: Sendable, Equatable {
 
     mutating func add(_ deletion: Deletion) {
         addTimestamp(deletion.timestamp)
-        addDeath(at: deletion.localSeconds)
+        addDeletionTime(at: deletion.localSeconds)
     }
 
     mutating func addClustering(_ clustering: UnsafeRawBufferPointer) {
@@ -101,19 +101,19 @@ package struct SSTableStatistics: Sendable, Equatable {
         if var uniform = UniformRow(row.unsafeBytes), let count = uniform.countCells() {
             addTimestamp(uniform.timestamp)
             cellCount &+= count
-            isAllMortal = false
+            isAllDeletedOrExpiring = false
             return
         }
         var reader: RowReader = try RowReader(row)
         if let marker = reader.marker {
             addTimestamp(marker.timestamp)
-            if marker.isExpiring { addDeath(at: marker.expiresSeconds) } else { isAllMortal = false }
+            if marker.isExpiring { addDeletionTime(at: marker.expiresSeconds) } else { isAllDeletedOrExpiring = false }
         }
         if !reader.deletion.isNone { add(reader.deletion) }
         while let cell = try reader.next() {
             addTimestamp(cell.timestamp)
             cellCount &+= 1
-            if cell.flags.rawValue & 0x03 != 0 { addDeath(at: cell.seconds) } else { isAllMortal = false }
+            if cell.flags.rawValue & 0x03 != 0 { addDeletionTime(at: cell.seconds) } else { isAllDeletedOrExpiring = false }
         }
     }
 }

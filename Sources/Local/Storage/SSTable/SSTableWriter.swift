@@ -30,7 +30,7 @@ package final class SSTableWriter {
         package var minimumRatio: Double
         /// The amount of data after which a zstd dictionary is trained. The first format has no dictionary.
         package var trainingByteCount: Int = DictionaryTraining.startByteCount
-        package var form: SSTableForm
+        package var format: SSTableFormat
         package var filterChance: Double
         /// The estimated number of partitions, which sizes the Bloom filter in the first format.
         package var expectedPartitionCount: Int
@@ -40,10 +40,10 @@ package final class SSTableWriter {
         package var repairedAtSeconds: Int64 = 0
 
         package init(
-            table: TableDefinition, form: SSTableForm = .newest, generation: UInt64, expectedPartitionCount: Int,
+            table: TableDefinition, form: SSTableFormat = .newest, generation: UInt64, expectedPartitionCount: Int,
             logPosition: UInt64 = 0, createdSeconds: Int64 = 0
         ) {
-            self.form = form
+            self.format = form
             self.tableID = table.id
             self.generation = generation
             let parsed: CompressionOptions = CompressionOptions(table.options.compression)
@@ -66,13 +66,13 @@ package final class SSTableWriter {
     private let file: any DiskFile
     /// The final path.
     private let path: String
-    private let form: SSTableForm
+    private let format: SSTableFormat
     private let output: BlockOutput
     private let rows: BlockTreeWriter
     private let deletions: BlockTreeWriter
     private let filter: FilterWriter?
     /// The unpartitioned Bloom filter of the first format.
-    private let wholeFilter: PartitionFilter?
+    private let unpartitionedFilter: PartitionFilter?
     private var statistics: SSTableStatistics
     private var isFinished = false
 
@@ -93,7 +93,7 @@ package final class SSTableWriter {
         in directory: String, disk: any Disk, options: Options
     ) async throws(StorageError) -> SSTableWriter {
         let path: String =
-            directory + "/" + (options.name ?? SSTableName.file(options.generation)) + SSTableName.temporaryEnding
+            directory + "/" + (options.name ?? SSTableName.file(options.generation)) + SSTableName.temporarySuffix
         do throws(DiskError) {
             let file: any DiskFile = try await disk.open(path, .create)
             return SSTableWriter(directory: directory, disk: disk, file: file, options: options)
@@ -107,20 +107,20 @@ package final class SSTableWriter {
         self.disk = disk
         self.file = file
         self.path = directory + "/" + (options.name ?? SSTableName.file(options.generation))
-        self.form = options.form
+        self.format = options.format
         var training: DictionaryTraining?
-        if options.form != .first, case .zstd(let level) = options.compression {
+        if options.format != .first, case .zstd(let level) = options.compression {
             training = DictionaryTraining(level: level, startingAt: options.trainingByteCount)
         }
         let output = BlockOutput(options.compression, minimumRatio: options.minimumRatio, training: training)
         self.output = output
         self.rows = BlockTreeWriter(
-            output: output, form: options.form, blockByteCount: options.blockByteCount, hasRows: true)
+            output: output, form: options.format, blockByteCount: options.blockByteCount, hasRows: true)
         self.deletions = BlockTreeWriter(
-            output: output, form: options.form, blockByteCount: options.blockByteCount, hasRows: false)
-        let isFirst: Bool = options.form == .first
+            output: output, form: options.format, blockByteCount: options.blockByteCount, hasRows: false)
+        let isFirst: Bool = options.format == .first
         self.filter = isFirst ? nil : FilterWriter(falsePositiveChance: options.filterChance)
-        self.wholeFilter =
+        self.unpartitionedFilter =
             isFirst
             ? PartitionFilter(
                 partitionCount: options.expectedPartitionCount, falsePositiveChance: options.filterChance) : nil
@@ -129,7 +129,7 @@ package final class SSTableWriter {
         statistics.createdSeconds = options.createdSeconds
         statistics.level = options.level
         statistics.repairedAtSeconds = options.repairedAtSeconds
-        statistics.formVersion = isFirst ? SSTableStatistics.currentForm : SSTableStatistics.packedForm
+        statistics.encodingVersion = isFirst ? SSTableStatistics.currentVersion : SSTableStatistics.packedVersion
         self.statistics = statistics
     }
 
@@ -206,7 +206,7 @@ package final class SSTableWriter {
         if hasRangeDeletions || !partitionDeletion.isNone { deletions.endPartition() }
         isInPartition = false
         filter?.insert(token.ordinal, output)
-        wholeFilter?.insert(token.ordinal)
+        unpartitionedFilter?.insert(token.ordinal)
         if statistics.partitionCount == 0 {
             statistics.firstToken = token
             statistics.firstKey = key
@@ -214,7 +214,7 @@ package final class SSTableWriter {
         statistics.lastToken = token
         statistics.partitionCount += 1
         // The sketch sizes Bloom filters in the first format. Later formats size them from the data written.
-        if form == .first { statistics.keySketch.insert(token) }
+        if format == .first { statistics.keySketch.insert(token) }
         statistics.largestPartitionByteCount = max(statistics.largestPartitionByteCount, partitionByteCount)
         statistics.partitionByteCounts.record(UInt64(partitionByteCount))
         statistics.partitionCellCounts.record(UInt64(statistics.cellCount - earlierCellCount))
@@ -285,7 +285,7 @@ package final class SSTableWriter {
         do throws(DiskError) {
             try await file.sync()
             await file.close()
-            try await disk.rename(path + SSTableName.temporaryEnding, to: path)
+            try await disk.rename(path + SSTableName.temporarySuffix, to: path)
             try await disk.syncDirectory(directory)
         } catch {
             throw StorageError(error)
@@ -298,7 +298,7 @@ package final class SSTableWriter {
         isFinished = true
         await file.close()
         do throws(DiskError) {
-            try await disk.remove(path + SSTableName.temporaryEnding)
+            try await disk.remove(path + SSTableName.temporarySuffix)
         } catch {
             // Temporary files are never read, and the engine deletes leftovers when it opens.
         }
@@ -312,15 +312,15 @@ package final class SSTableWriter {
         statistics.rawByteCount = rows.rawByteCount
         var section = ByteWriter(capacity: 8_192)
         var filterLocation: BlockLocation? = filter?.finish(into: output)
-        if let wholeFilter {
-            wholeFilter.write(to: &section)
+        if let unpartitionedFilter {
+            unpartitionedFilter.write(to: &section)
             filterLocation = section.withUnsafeBytes { output.appendPlain($0) }
             section.removeAll()
         }
-        if form == .first { statistics.write(to: &section) } else { statistics.writePacked(to: &section) }
+        if format == .first { statistics.write(to: &section) } else { statistics.writePacked(to: &section) }
         let statisticsLocation: BlockLocation = section.withUnsafeBytes { output.appendPlain($0) }
         let footer = SSTableFooter(
-            form: form, dictionary: dictionary, dataRoot: dataTree.root, deletionsRoot: deletionsTree?.root,
+            form: format, dictionary: dictionary, dataRoot: dataTree.root, deletionsRoot: deletionsTree?.root,
             filter: filterLocation, statistics: statisticsLocation, dataHeight: dataTree.height,
             deletionsHeight: deletionsTree?.height ?? 0)
         footer.write(to: &output.pending, at: output.offset)

@@ -19,7 +19,7 @@ struct SegmentRows: ~Copyable {
     private var restart = 0
     private var ends: [Int] = []
     private var bodies: [UnsafeRawBufferPointer] = []
-    private var place = 0
+    private var backwardIndex = 0
 
     init() {}
 
@@ -65,7 +65,7 @@ struct SegmentRows: ~Copyable {
         guard let rowCount = segment?.rowCount, var pointer = nextPointer, let last = batch.rows.last?.clustering,
             var key = last.baseAddress, last.count <= Key.scalarCount
         else { return }
-        let room: UnsafeMutableRawBufferPointer = batch.roomForKeys
+        let room: UnsafeMutableRawBufferPointer = batch.freeKeySpace
         guard let start = room.baseAddress else { return }
         let (first, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (unsafe batch.storage + batch.count, batch.now)
         let most: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, room.count / Key.scalarCount)
@@ -127,16 +127,16 @@ struct SegmentRows: ~Copyable {
     mutating func beginBackwards(_ segment: BlockSegment, before target: [UInt8]) {
         self.segment = segment
         guard segment.rowCount > 0 else {
-            place = 0
+            backwardIndex = 0
             restart = 0
             return
         }
         gather(target.withUnsafeBytes { segment.restart(notAfter: $0) })
-        while place > 0 {
-            select(place &- 1)
+        while backwardIndex > 0 {
+            select(backwardIndex &- 1)
             let current: UnsafeRawBufferPointer = clustering
             if target.withUnsafeBytes({ ByteOrder.compare(current, $0) }) < 0 { return }
-            place &-= 1
+            backwardIndex &-= 1
         }
     }
 
@@ -144,7 +144,7 @@ struct SegmentRows: ~Copyable {
     mutating func beginBackwards(_ segment: BlockSegment) {
         self.segment = segment
         guard segment.rowCount > 0 else {
-            place = 0
+            backwardIndex = 0
             restart = 0
             return
         }
@@ -153,13 +153,13 @@ struct SegmentRows: ~Copyable {
 
     /// Moves to the previous row. Returns false at the start.
     mutating func previous() -> Bool {
-        if place == 0 {
+        if backwardIndex == 0 {
             guard restart > 0 else { return false }
             gather(restart &- 1)
         }
-        guard place > 0 else { return false }
-        place &-= 1
-        select(place)
+        guard backwardIndex > 0 else { return false }
+        backwardIndex &-= 1
+        select(backwardIndex)
         return true
     }
 
@@ -175,7 +175,7 @@ struct SegmentRows: ~Copyable {
         bytes.removeAll(keepingAtMost: 64 * 1_024)
         ends.removeAll(keepingCapacity: true)
         bodies.removeAll(keepingCapacity: true)
-        place = 0
+        backwardIndex = 0
         guard let segment else { return }
         let first: Int = restart &* BlockSegment.restartInterval
         let count: Int = min(BlockSegment.restartInterval, segment.rowCount &- first)
@@ -196,6 +196,6 @@ struct SegmentRows: ~Copyable {
             bodies.append(row.body)
             pointer = row.next
         }
-        place = count
+        backwardIndex = count
     }
 }

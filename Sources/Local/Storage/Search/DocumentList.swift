@@ -3,29 +3,29 @@ import DataModel
 /// The documents of an in-memory segment: the row key and token count of each.
 struct DocumentList {
     private var lengths: [UInt32] = []
-    private var places: [UInt8] = []
+    private var rowKeys: [UInt8] = []
     /// The start offset of each row key, followed by the end of the last.
     private var offsets: [Int] = [0]
     private(set) var tokenCount: Int = 0
 
     var count: Int { lengths.count }
     var averageLength: Double { Double(tokenCount) / Double(max(1, count)) }
-    var byteCount: Int { 4 * lengths.capacity + places.capacity + 8 * offsets.capacity }
+    var byteCount: Int { 4 * lengths.capacity + rowKeys.capacity + 8 * offsets.capacity }
 
     mutating func append(_ place: UnsafeRawBufferPointer, length: Int) {
         lengths.append(UInt32(clamping: length))
-        places.append(contentsOf: place)
-        offsets.append(places.count)
+        rowKeys.append(contentsOf: place)
+        offsets.append(rowKeys.count)
         tokenCount += self.length(of: count - 1)
     }
 
     @inline(__always)
     func length(of document: Int) -> Int { Int(lengths[document]) }
 
-    func place(of document: Int) -> [UInt8] { Array(places[offsets[document]..<offsets[document + 1]]) }
+    func rowKey(of document: Int) -> [UInt8] { Array(rowKeys[offsets[document]..<offsets[document + 1]]) }
 
     func token(of document: Int) -> Token {
-        places.withUnsafeBytes {
+        rowKeys.withUnsafeBytes {
             Token(
                 ordinal: UInt64(
                     bigEndian: unsafe $0.loadUnaligned(fromByteOffset: offsets[document] + 1, as: UInt64.self)))
@@ -33,7 +33,7 @@ struct DocumentList {
     }
 
     func isInside(_ document: Int, _ slice: ClusteringSlice) -> Bool {
-        places.withUnsafeBytes { (all: UnsafeRawBufferPointer) -> Bool in
+        rowKeys.withUnsafeBytes { (all: UnsafeRawBufferPointer) -> Bool in
             let place: UnsafeRawBufferPointer = UnsafeRawBufferPointer(
                 rebasing: all[offsets[document]..<offsets[document + 1]])
             return slice.start.withUnsafeBytes { ByteOrder.compare($0, place) <= 0 }

@@ -14,8 +14,8 @@ final class FileSegment: TextSegment {
     /// output.
     private let visible: ClosedRange<Token>
     private let cache: BlockCache
-    private var chunkTable: HeldBytes?
-    private var lastChunk: (number: Int, chunk: HeldBytes)?
+    private var chunkTable: RetainedBytes?
+    private var lastChunk: (number: Int, chunk: RetainedBytes)?
 
     init(
         _ file: SSTable, _ number: Int, _ summary: SegmentSummary, within visible: ClosedRange<Token>,
@@ -37,7 +37,7 @@ final class FileSegment: TextSegment {
         defer { withExtendedLifetime(value) {} }
         var summaries: [SegmentSummary] = []
         for offset in stride(from: 0, to: value.bytes.count, by: SegmentSummary.byteCount) {
-            guard let summary = SegmentSummary(value.bytes, at: offset), summaries.count < TextEntries.mostSegmentCount
+            guard let summary = SegmentSummary(value.bytes, at: offset), summaries.count < TextEntries.maximumSegmentCount
             else { throw corruption(of: file) }
             summaries.append(summary)
         }
@@ -46,7 +46,7 @@ final class FileSegment: TextSegment {
 
     private static func value(
         _ key: [UInt8], _ row: [UInt8], of file: SSTable, _ cache: BlockCache
-    ) async throws(StorageError) -> HeldBytes? {
+    ) async throws(StorageError) -> RetainedBytes? {
         let token: Token = IndexTerms.token(of: key)
         guard file.mightContain(token, cache) else { return nil }
         var lookup: RowLookup = RowLookup()
@@ -57,7 +57,7 @@ final class FileSegment: TextSegment {
         }
         if outcome != .blocked {
             guard let block = lookup.rowBlock else { return nil }
-            return HeldBytes(try IndexValue.value(of: lookup.row, in: file), owner: block)
+            return RetainedBytes(try IndexValue.value(of: lookup.row, in: file), owner: block)
         }
         let cursor: SSTableCursor = file.makeCursor(
             ReadCommand(
@@ -69,7 +69,7 @@ final class FileSegment: TextSegment {
             case .end: return nil
             case .blocked: try await cursor.load()
             case .ready where isInPartition:
-                return HeldBytes(try IndexValue.value(of: cursor.row, in: file), owner: cursor)
+                return RetainedBytes(try IndexValue.value(of: cursor.row, in: file), owner: cursor)
             case .ready: isInPartition = true
             }
         }
@@ -77,13 +77,13 @@ final class FileSegment: TextSegment {
 
     // MARK: Terms
 
-    func postings(of term: [UInt8]) async throws(StorageError) -> HeldBytes? {
+    func postings(of term: [UInt8]) async throws(StorageError) -> RetainedBytes? {
         guard !term.isEmpty else { return nil }
         return try await FileSegment.value(TextEntries.key(number, term), TextEntries.onlyRow, of: file, cache)
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError) {
         // No term is empty or longer than this.
         let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
@@ -91,7 +91,7 @@ final class FileSegment: TextSegment {
             start: TextEntries.key(number, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(number, last))
         let cursor: ReadCursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
-        while !turn.hasGivenUp {
+        while !turn.isAborted {
             switch try cursor.step() {
             case .end: return
             case .blocked: try await cursor.load()
@@ -107,8 +107,8 @@ final class FileSegment: TextSegment {
         for run in tokens.clamped(to: summary.tokens).clamped(to: visible).runs {
             let start: Boundary =
                 run.lowerBound == summary.tokens.lowerBound
-                ? (0, 0) : try await boundary(IndexPlace.bound(.before(run.lowerBound)))
-            let end: Boundary = try await boundary(IndexPlace.bound(.after(run.upperBound)))
+                ? (0, 0) : try await boundary(IndexedRowKey.bound(.before(run.lowerBound)))
+            let end: Boundary = try await boundary(IndexedRowKey.bound(.after(run.upperBound)))
             guard start.document < end.document else { continue }
             ranges.append(start.document..<end.document)
             statistics.documentCount += end.document - start.document
@@ -121,7 +121,7 @@ final class FileSegment: TextSegment {
         return statistics
     }
 
-    private func count(_ list: HeldBytes, in ranges: [Range<Int>]) throws(StorageError) -> Int {
+    private func count(_ list: RetainedBytes, in ranges: [Range<Int>]) throws(StorageError) -> Int {
         if ranges == [0..<summary.documentCount] {
             let count: Int = withExtendedLifetime(list) { PostingCursor.count(of: list.bytes) }
             guard count > 0, count <= summary.documentCount else { throw corruption }
@@ -146,23 +146,23 @@ final class FileSegment: TextSegment {
         return start..<max(start, try await boundary(slice.end).document)
     }
 
-    func place(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
+    func rowKey(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
         try await entry(of: document).place
     }
 
-    func indexPlace(of document: Int) async throws(StorageError) -> IndexPlace {
+    func decodedRowKey(of document: Int) async throws(StorageError) -> IndexedRowKey {
         let bytes: [UInt8] = try await entry(of: document).place
         do throws(DecodingError) {
-            return try IndexPlace(bytes.span.bytes)
+            return try IndexedRowKey(bytes.span.bytes)
         } catch { throw corruption }
     }
 
     private func boundary(_ place: [UInt8]) async throws(StorageError) -> Boundary {
-        guard let bound = PlaceBound(place), bound.ordinal <= summary.tokens.upperBound.ordinal else {
+        guard let bound = RowKeyBound(place), bound.ordinal <= summary.tokens.upperBound.ordinal else {
             return (summary.documentCount, summary.tokenCount)
         }
         if bound.ordinal < summary.tokens.lowerBound.ordinal { return (0, 0) }
-        let table: HeldBytes = try await loadChunkTable()
+        let table: RetainedBytes = try await loadChunkTable()
         defer { withExtendedLifetime(table) {} }
         // Find the last chunk that starts before the row key, or the first chunk.
         var (low, high): (Int, Int) = (0, table.bytes.count / TextEntries.chunkEntryByteCount - 1)
@@ -171,15 +171,15 @@ final class FileSegment: TextSegment {
             let ordinal: UInt64 = table.bytes.littleEndian64(at: middle * TextEntries.chunkEntryByteCount)
             var isBefore: Bool = ordinal < bound.ordinal
             if ordinal == bound.ordinal {
-                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.chunkCount).place, place)
+                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.documentsPerChunk).place, place)
             }
             if isBefore { low = middle } else { high = middle - 1 }
         }
         let before: UInt64 = table.bytes.littleEndian64(at: low * TextEntries.chunkEntryByteCount + 8)
-        var found: Boundary = (low * summary.chunkCount, Int(truncatingIfNeeded: before))
-        let chunk: HeldBytes = try await loadChunk(low)
+        var found: Boundary = (low * summary.documentsPerChunk, Int(truncatingIfNeeded: before))
+        let chunk: RetainedBytes = try await loadChunk(low)
         defer { withExtendedLifetime(chunk) {} }
-        while found.document < min(summary.documentCount, (low + 1) * summary.chunkCount) {
+        while found.document < min(summary.documentCount, (low + 1) * summary.documentsPerChunk) {
             let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: found.document, in: chunk.bytes)
             guard place.withUnsafeBytes({ ByteOrder.compare(entry.place, $0) < 0 }) else { break }
             found = (found.document + 1, found.tokenCount &+ entry.length)
@@ -188,7 +188,7 @@ final class FileSegment: TextSegment {
     }
 
     private func entry(of document: Int) async throws(StorageError) -> (place: [UInt8], length: Int) {
-        let chunk: HeldBytes = try await loadChunk(document / summary.chunkCount)
+        let chunk: RetainedBytes = try await loadChunk(document / summary.documentsPerChunk)
         defer { withExtendedLifetime(chunk) {} }
         let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: document, in: chunk.bytes)
         return ([UInt8](entry.place), entry.length)
@@ -197,8 +197,8 @@ final class FileSegment: TextSegment {
     private func entry(
         of document: Int, in chunk: UnsafeRawBufferPointer
     ) throws(StorageError) -> (place: UnsafeRawBufferPointer, length: Int) {
-        let index: Int = document % summary.chunkCount
-        let placesOffset: Int = 8 * min(summary.chunkCount, summary.documentCount - (document - index))
+        let index: Int = document % summary.documentsPerChunk
+        let placesOffset: Int = 8 * min(summary.documentsPerChunk, summary.documentCount - (document - index))
         guard 8 * index < placesOffset, placesOffset <= chunk.count else { throw corruption }
         let start: Int = placesOffset + (index == 0 ? 0 : Int(chunk.littleEndian32(at: 8 * index - 4)))
         let end: Int = placesOffset + Int(chunk.littleEndian32(at: 8 * index + 4))
@@ -206,9 +206,9 @@ final class FileSegment: TextSegment {
         return (UnsafeRawBufferPointer(rebasing: chunk[start..<end]), Int(chunk.littleEndian32(at: 8 * index)))
     }
 
-    private func loadChunkTable() async throws(StorageError) -> HeldBytes {
+    private func loadChunkTable() async throws(StorageError) -> RetainedBytes {
         if let chunkTable { return chunkTable }
-        let chunkCount: Int = (summary.documentCount + summary.chunkCount - 1) / summary.chunkCount
+        let chunkCount: Int = (summary.documentCount + summary.documentsPerChunk - 1) / summary.documentsPerChunk
         guard let table = try await FileSegment.value(TextEntries.key(number), TextEntries.onlyRow, of: file, cache),
             table.bytes.count == chunkCount * TextEntries.chunkEntryByteCount
         else { throw corruption }
@@ -216,7 +216,7 @@ final class FileSegment: TextSegment {
         return table
     }
 
-    private func loadChunk(_ wanted: Int) async throws(StorageError) -> HeldBytes {
+    private func loadChunk(_ wanted: Int) async throws(StorageError) -> RetainedBytes {
         if let lastChunk, lastChunk.number == wanted { return lastChunk.chunk }
         guard
             let chunk = try await FileSegment.value(

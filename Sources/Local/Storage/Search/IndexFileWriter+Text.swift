@@ -14,20 +14,20 @@ extension IndexFileWriter {
             var summaries: [UInt8] = []
             var segment: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
             let cursor: ReadCursor = makeCursor(file)
-            var (turn, work): (IndexingTurn, TermWork) = (IndexingTurn(self, file), TermWork())
+            var (turn, work): (IndexBuildPacer, TermWorkBudget) = (IndexBuildPacer(self, file), TermWorkBudget())
             while true {
                 let step: ReadCursor.Step = try cursor.step()
                 if step == .end { break }
                 if step == .blocked { try await cursor.load() }
                 if let text = try index.target.value(of: cursor, at: step) {
-                    index.target.place(of: cursor).withUnsafeBytes { segment.add(text, at: $0) }
+                    index.target.rowKey(of: cursor).withUnsafeBytes { segment.add(text, at: $0) }
                 }
-                if work.endsTurn(cursor, at: step) { await Task.yield() }
-                if turn.isOver() { try await turn.end() }
+                if work.shouldYield(cursor, at: step) { await Task.yield() }
+                if turn.shouldYield() { try await turn.throttleAndYield() }
                 let isFull: Bool =
                     segment.documentCount >= IndexFileWriter.segmentDocumentCount
                     || segment.byteCount >= IndexFileWriter.segmentByteCount
-                guard isFull, summaries.count / SegmentSummary.byteCount < TextEntries.mostSegmentCount - 1 else {
+                guard isFull, summaries.count / SegmentSummary.byteCount < TextEntries.maximumSegmentCount - 1 else {
                     continue
                 }
                 try await add(segment, &summaries, to: writer)
@@ -45,20 +45,20 @@ extension IndexFileWriter {
         SegmentSummary(documents).append(to: &summaries)
         writer.beginPartition(TextEntries.key(number))
         try writer.addValue(TextEntries.chunkTable(of: documents), at: TextEntries.onlyRow)
-        for (chunk, first) in stride(from: 0, to: documents.count, by: TextEntries.chunkCount).enumerated() {
-            let range: Range<Int> = first..<min(documents.count, first + TextEntries.chunkCount)
+        for (chunk, first) in stride(from: 0, to: documents.count, by: TextEntries.documentsPerChunk).enumerated() {
+            let range: Range<Int> = first..<min(documents.count, first + TextEntries.documentsPerChunk)
             try writer.addValue(TextEntries.chunk(range, of: documents), at: TextEntries.chunkRow(chunk))
-            if chunk % 16 == 15 { try await takeTurns(writer) }
+            if chunk % 16 == 15 { try await drainAndYield(writer) }
         }
         writer.endPartition()
         for (count, term) in await segment.sortedTerms().enumerated() {
             #if PLANTS
-            if Plant.isOn(.losePostingLists), count % 3 == 2 { continue }
+            if InjectedBug.isEnabled(.losePostingLists), count % 3 == 2 { continue }
             #endif
             let entry: (term: [UInt8], postings: [UInt8]) = segment.entry(term)
             try IndexFileWriter.add(
                 [(TextEntries.onlyRow, entry.postings)], under: TextEntries.key(number, entry.term), to: writer)
-            if count % IndexFileWriter.rowsPerTurn == 0 || writer.needsDrain { try await takeTurns(writer) }
+            if count % IndexFileWriter.rowsPerYield == 0 || writer.needsDrain { try await drainAndYield(writer) }
         }
     }
 }

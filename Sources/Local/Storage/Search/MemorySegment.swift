@@ -83,19 +83,19 @@ final class MemorySegment: TextSegment {
 
     func documents(in slice: ClusteringSlice) -> Range<Int> { 0..<documentCount }
 
-    func place(of document: Int, in slice: ClusteringSlice) -> [UInt8]? {
-        content.documents.isInside(document, slice) ? content.documents.place(of: document) : nil
+    func rowKey(of document: Int, in slice: ClusteringSlice) -> [UInt8]? {
+        content.documents.isInside(document, slice) ? content.documents.rowKey(of: document) : nil
     }
 
-    func postings(of term: [UInt8]) -> HeldBytes? {
-        number(of: term).map { HeldBytes(copying: content.lists[$0].encoded(content.documents)) }
+    func postings(of term: [UInt8]) -> RetainedBytes? {
+        number(of: term).map { RetainedBytes(copying: content.lists[$0].encoded(content.documents)) }
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
     ) async {
         for term in 0..<content.terms.count {
-            if turn.hasGivenUp { return }
+            if turn.isAborted { return }
             if content.terms.withTerm(term, { $0.starts(with: prefix) }) {
                 await turn.countExpansion(content.lists[term].encoded(content.documents).withUnsafeBytes(take))
             } else if term % 1_024 == 1_023 {

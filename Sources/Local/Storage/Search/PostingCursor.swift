@@ -1,5 +1,5 @@
 /// The bytes of a posting list or another index value, with the owner that keeps them alive.
-struct HeldBytes {
+struct RetainedBytes {
     private final class Copy {
         let bytes: UnsafeMutableRawBufferPointer
 
@@ -28,10 +28,10 @@ struct HeldBytes {
 /// A set of posting list cursors and the memory that backs them.
 final class PostingCursors {
     let all: UnsafeMutableBufferPointer<PostingCursor>
-    private let lists: [HeldBytes]
+    private let lists: [RetainedBytes]
     private let documents: UnsafeMutablePointer<UInt32>
 
-    init(_ lists: [HeldBytes]) {
+    init(_ lists: [RetainedBytes]) {
         self.lists = lists
         self.all = .allocate(capacity: lists.count)
         self.documents = .allocate(capacity: max(1, lists.count * PostingListBuilder.blockCount))
@@ -100,7 +100,7 @@ struct PostingCursor {
     static func count(of list: UnsafeRawBufferPointer) -> Int { list.count < 4 ? 0 : Int(list.littleEndian32(at: 0)) }
 
     /// Prepares the scores. Call it before the cursor moves.
-    mutating func weigh(_ weight: Double, averageLength: Double) {
+    mutating func prepareScores(_ weight: Double, averageLength: Double) {
         guard !isCorrupt else { return }
         (self.weight, self.averageLength, slope) = (weight, averageLength, BM25.slope(averageLength: averageLength))
         lastDamping = .infinity
@@ -149,7 +149,7 @@ struct PostingCursor {
     /// After `seek`, skips documents up to `last` in the current block that score below `least`, and returns their
     /// count.
     @inline(__always)
-    mutating func passScores(below least: Double, through last: Int) -> Int {
+    mutating func skipScores(below least: Double, through last: Int) -> Int {
         let first: Int = index
         while document <= last, document < blockEnd {
             let frequency: Double = Double(number(frequencies, index) &+ 1)

@@ -5,7 +5,7 @@ final class SegmentMatcher {
     private let cursors: PostingCursors
     private let bitmap: [UInt64]?
 
-    private init(_ lists: [HeldBytes], _ bitmap: [UInt64]?) {
+    private init(_ lists: [RetainedBytes], _ bitmap: [UInt64]?) {
         self.cursors = PostingCursors(
             lists.sorted { PostingCursor.count(of: $0.bytes) < PostingCursor.count(of: $1.bytes) })
         self.bitmap = bitmap
@@ -13,12 +13,12 @@ final class SegmentMatcher {
 
     /// Returns nil if no document can match or the search was aborted.
     static func make(
-        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
+        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout TextSearchBudget
     ) async throws(StorageError) -> SegmentMatcher? {
-        var lists: [HeldBytes] = []
+        var lists: [RetainedBytes] = []
         var bitmap: [UInt64]?
         for clause in clauses {
-            if turn.hasGivenUp { return nil }
+            if turn.isAborted { return nil }
             if clause.prefix == nil, clause.terms.count == 1 {
                 guard let list = try await segment.postings(of: StoredTerm.of(clause.terms[0])) else { return nil }
                 lists.append(list)
@@ -33,7 +33,7 @@ final class SegmentMatcher {
     }
 
     private static func union(
-        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
+        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout TextSearchBudget
     ) async throws(StorageError) -> [UInt64] {
         var bitmap: [UInt64] = [UInt64](repeating: 0, count: (documents.upperBound + 63) / 64)
         var isCorrupt: Bool = false
@@ -49,7 +49,7 @@ final class SegmentMatcher {
                 return cursor.count + 32
             }
         }
-        for term in clause.terms where !turn.hasGivenUp {
+        for term in clause.terms where !turn.isAborted {
             guard let list = try await segment.postings(of: StoredTerm.of(term)) else { continue }
             await turn.count(withExtendedLifetime(list) { add(list.bytes) })
         }

@@ -25,12 +25,12 @@ struct SegmentRanker {
 
     /// - Parameter lists: the posting lists and weights of the terms that the segment contains, in query order.
     init(
-        _ lists: [(list: HeldBytes, weight: Double)], averageLength: Double, _ matcher: SegmentMatcher?,
+        _ lists: [(list: RetainedBytes, weight: Double)], averageLength: Double, _ matcher: SegmentMatcher?,
         _ documents: Range<Int>, threshold: Float
     ) {
         let cursors: PostingCursors = PostingCursors(lists.map(\.list))
         for index in lists.indices {
-            unsafe cursors.all[index].weigh(lists[index].weight, averageLength: averageLength)
+            unsafe cursors.all[index].prepareScores(lists[index].weight, averageLength: averageLength)
         }
         let unsorted: [PostingCursor] = Array(cursors.all)
         let order: [Int] = unsorted.indices.sorted { unsorted[$0].highestScore < unsorted[$1].highestScore }
@@ -52,12 +52,12 @@ struct SegmentRanker {
     /// - Parameter take: called with each document that reaches the threshold. It returns the new threshold.
     mutating func run(_ take: (Int, Float) -> Float) -> Int {
         let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
-        let stepLimit: Int = SearchTurn.stepLimit
+        let stepLimit: Int = TextSearchBudget.stepLimit
         var stepCount: Int = 0
         while next < end, stepCount < stepLimit {
             var least: Double = Double(threshold) * SegmentRanker.margin
             #if PLANTS
-            if Plant.isOn(.rankingSkipsTooMuch) { least *= 1.5 }
+            if InjectedBug.isEnabled(.rankingSkipsTooMuch) { least *= 1.5 }
             #endif
             while optionalCount < all.count, sums[optionalCount &+ 1] < least { optionalCount &+= 1 }
             var (last, bound): (Int, Double) = (end &- 1, sums[optionalCount])
@@ -88,7 +88,7 @@ struct SegmentRanker {
                 if unsafe all[index].document < next {
                     let needed: Double = unsafe all[index].highestScoreInBlock - (bound - least)
                     unsafe all[index].seek(next)
-                    if needed > 0 { stepCount &+= unsafe all[index].passScores(below: needed, through: last) }
+                    if needed > 0 { stepCount &+= unsafe all[index].skipScores(below: needed, through: last) }
                 }
                 document = min(document, unsafe all[index].document)
             }

@@ -8,10 +8,10 @@ import Environment
 ///     key FFFF                 row 01: a summary of each segment
 enum TextEntries {
     static let summariesKey: [UInt8] = [0xFF, 0xFF]
-    static let mostSegmentCount: Int = 0xFFFF
+    static let maximumSegmentCount: Int = 0xFFFF
     static let onlyRow: [UInt8] = [0x01]
     /// The number of documents per chunk.
-    static var chunkCount: Int { internalLimit(64, small: 2) }
+    static var documentsPerChunk: Int { internalLimit(64, small: 2) }
     /// A chunk table entry holds the ring token of the chunk's first document and the count of text tokens before the
     /// chunk.
     static let chunkEntryByteCount: Int = 16
@@ -27,7 +27,7 @@ enum TextEntries {
     static func chunkTable(of documents: DocumentList) -> [UInt8] {
         var (bytes, tokenCount): ([UInt8], Int) = ([], 0)
         for document in 0..<documents.count {
-            if document % chunkCount == 0 {
+            if document % documentsPerChunk == 0 {
                 bytes.appendLittleEndian(documents.token(of: document).ordinal)
                 bytes.appendLittleEndian(UInt64(tokenCount))
             }
@@ -39,7 +39,7 @@ enum TextEntries {
     static func chunk(_ range: Range<Int>, of documents: DocumentList) -> [UInt8] {
         var (bytes, places): ([UInt8], [UInt8]) = ([], [])
         for document in range {
-            places += documents.place(of: document)
+            places += documents.rowKey(of: document)
             bytes.appendLittleEndian(UInt32(documents.length(of: document)))
             bytes.appendLittleEndian(UInt32(places.count))
         }
@@ -53,14 +53,14 @@ struct SegmentSummary {
 
     let documentCount: Int
     /// The number of documents per chunk.
-    let chunkCount: Int
+    let documentsPerChunk: Int
     let tokenCount: Int
     /// The ring tokens of the first and last documents.
     let tokens: ClosedRange<Token>
 
     /// - Parameter documents: at least one, in order.
     init(_ documents: DocumentList) {
-        (documentCount, chunkCount, tokenCount) = (documents.count, TextEntries.chunkCount, documents.tokenCount)
+        (documentCount, documentsPerChunk, tokenCount) = (documents.count, TextEntries.documentsPerChunk, documents.tokenCount)
         tokens = documents.token(of: 0)...documents.token(of: documents.count - 1)
     }
 
@@ -70,16 +70,16 @@ struct SegmentSummary {
         let first: UInt64 = bytes.littleEndian64(at: offset + 16)
         let last: UInt64 = bytes.littleEndian64(at: offset + 24)
         documentCount = Int(bytes.littleEndian32(at: offset))
-        chunkCount = Int(bytes.littleEndian32(at: offset + 4))
+        documentsPerChunk = Int(bytes.littleEndian32(at: offset + 4))
         guard let count = Int(exactly: bytes.littleEndian64(at: offset + 8)), first <= last, documentCount > 0,
-            chunkCount > 0
+            documentsPerChunk > 0
         else { return nil }
         (tokenCount, tokens) = (count, Token(ordinal: first)...Token(ordinal: last))
     }
 
     func append(to bytes: inout [UInt8]) {
         bytes.appendLittleEndian(UInt32(documentCount))
-        bytes.appendLittleEndian(UInt32(chunkCount))
+        bytes.appendLittleEndian(UInt32(documentsPerChunk))
         bytes.appendLittleEndian(UInt64(tokenCount))
         bytes.appendLittleEndian(tokens.lowerBound.ordinal)
         bytes.appendLittleEndian(tokens.upperBound.ordinal)

@@ -18,22 +18,22 @@ struct TextIndexSearch {
     private let cache: BlockCache
     private let view: IndexView
     private let slice: ClusteringSlice
-    private var turn: SearchTurn
+    private var budget: TextSearchBudget
 
     init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore) {
         (self.command, self.search, self.index) = (command, search, index)
         self.cache = table.shard.cache
-        self.turn = SearchTurn(command, table.shard.host.time)
+        self.budget = TextSearchBudget(command, table.shard.host.time)
         self.view = table.indexView(index, command.rows(of: index.target))
-        self.slice = command.places
+        self.slice = command.rowKeySlice
     }
 
-    mutating func run() async throws(StorageError) -> IndexAnswer {
-        let answer: IndexAnswer = try await answer()
-        return turn.hasGivenUp ? .tooMany : answer
+    mutating func run() async throws(StorageError) -> IndexResponse {
+        let answer: IndexResponse = try await answer()
+        return budget.isAborted ? .tooMany : answer
     }
 
-    private mutating func answer() async throws(StorageError) -> IndexAnswer {
+    private mutating func answer() async throws(StorageError) -> IndexResponse {
         guard let analyzer = index.target.analyzers?.index else { return .tooMany }
         var sources: [[any TextSegment]] = try await fileSegments() + view.texts.map { [$0] }
         var isComplete: Bool = true
@@ -54,9 +54,9 @@ struct TextIndexSearch {
             statistics.isPartial = !isComplete
             let stored: [[UInt8]] = terms.map(StoredTerm.of)
             for segment in sources.joined() {
-                guard !turn.hasGivenUp else { return .tooMany }
+                guard !budget.isAborted else { return .tooMany }
                 statistics.add(try await segment.statistics(of: stored, in: tokens))
-                await turn.count(PostingListBuilder.blockCount * terms.count)
+                await budget.count(PostingListBuilder.blockCount * terms.count)
             }
             return .statistics(statistics)
         }
@@ -80,19 +80,19 @@ struct TextIndexSearch {
         var texts: [UnindexedText] = []
         var (stepCount, byteCount, placeByteCount): (Int, Int, Int) = (0, 0, 0)
         while stepCount <= command.entryLimit, byteCount <= byteLimit,
-            placeByteCount <= TextIndexSearch.unindexedMemoryLimit, !turn.hasGivenUp
+            placeByteCount <= TextIndexSearch.unindexedMemoryLimit, !budget.isAborted
         {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return (texts, true) }
             if step == .blocked { try await cursor.load() }
             if let text = try index.target.value(of: cursor, at: step) {
-                let place: [UInt8] = index.target.place(of: cursor)
+                let place: [UInt8] = index.target.rowKey(of: cursor)
                 texts.append(([UInt8](text), place))
                 byteCount += text.count
                 placeByteCount += place.count + 96
             }
             stepCount += 1
-            await turn.count(128)
+            await budget.count(128)
         }
         return (texts, false)
     }
@@ -100,22 +100,22 @@ struct TextIndexSearch {
     /// Returns false if the texts need too much memory or time.
     private mutating func fill(_ segment: MemorySegment, with texts: [UnindexedText]) async -> Bool {
         for (text, place) in texts {
-            guard segment.byteCount <= TextIndexSearch.unindexedMemoryLimit, !turn.hasGivenUp else { return false }
+            guard segment.byteCount <= TextIndexSearch.unindexedMemoryLimit, !budget.isAborted else { return false }
             text.withUnsafeBytes { text in place.withUnsafeBytes { segment.add(text, at: $0) } }
-            await turn.count(text.count + place.count)
+            await budget.count(text.count + place.count)
         }
         return true
     }
 
     // MARK: Matching
 
-    private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexAnswer {
-        var found: FoundPlaces = FoundPlaces(limit: max(1, command.placeLimit))
+    private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexResponse {
+        var found: IndexMatches = IndexMatches(limit: max(1, command.placeLimit))
         for segments in sources {
             // One match beyond the limit shows that the result is incomplete.
             var wantedCount: Int = found.limit + 1
             for segment in segments where wantedCount > 0 {
-                guard !turn.hasGivenUp else { return .tooMany }
+                guard !budget.isAborted else { return .tooMany }
                 try await addMatches(of: segment, to: &found, &wantedCount)
             }
         }
@@ -125,17 +125,17 @@ struct TextIndexSearch {
     }
 
     private mutating func addMatches(
-        of segment: any TextSegment, to found: inout FoundPlaces, _ wantedCount: inout Int
+        of segment: any TextSegment, to found: inout IndexMatches, _ wantedCount: inout Int
     ) async throws(StorageError) {
         let documents: Range<Int> = try await segment.documents(in: slice)
-        guard !documents.isEmpty, let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &turn)
+        guard !documents.isEmpty, let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
         else { return }
         var document: Int = matcher.firstMatch(from: documents.lowerBound)
-        while document < documents.upperBound, wantedCount > 0, !turn.hasGivenUp {
-            if let place = try await segment.place(of: document, in: slice) { found.add(place) }
+        while document < documents.upperBound, wantedCount > 0, !budget.isAborted {
+            if let place = try await segment.rowKey(of: document, in: slice) { found.add(place) }
             if segment.isOrdered { wantedCount -= 1 }
             document = matcher.firstMatch(from: document + 1)
-            await turn.count(16)
+            await budget.count(16)
         }
         if matcher.isCorrupt { throw segment.corruption }
     }
@@ -143,12 +143,12 @@ struct TextIndexSearch {
     // MARK: Ranking
 
     private mutating func best(in segments: [any TextSegment], _ scoring: BM25) async throws(StorageError)
-        -> IndexAnswer
+        -> IndexResponse
     {
         let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
-        var best: BestPlaces = BestPlaces(limit: max(1, command.placeLimit))
+        var best: BestRows = BestRows(limit: max(1, command.placeLimit))
         for segment in segments {
-            guard !turn.hasGivenUp else { return .tooMany }
+            guard !budget.isAborted else { return .tooMany }
             guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {
                 continue
             }
@@ -171,13 +171,13 @@ struct TextIndexSearch {
         guard !documents.isEmpty else { return nil }
         var matcher: SegmentMatcher?
         if !search.clauses.isEmpty {
-            matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &turn)
+            matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
             guard matcher != nil else { return nil }
         }
-        var lists: [(list: HeldBytes, weight: Double)] = []
+        var lists: [(list: RetainedBytes, weight: Double)] = []
         for (term, weight) in zip(terms, scoring.weights) {
             if let list = try await segment.postings(of: term) { lists.append((list, weight)) }
-            await turn.count(PostingListBuilder.blockCount)
+            await budget.count(PostingListBuilder.blockCount)
         }
         guard !lists.isEmpty else { return nil }
         return SegmentRanker(lists, averageLength: scoring.averageLength, matcher, documents, threshold: threshold)
@@ -185,39 +185,39 @@ struct TextIndexSearch {
 
     /// Ranks an ordered segment, and reads the row keys of only the final top documents.
     private mutating func rank(
-        ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces
+        ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestRows
     ) async throws(StorageError) {
         var documents: BestDocuments = BestDocuments(limit: best.limit, threshold: best.threshold)
-        while !ranker.isAtEnd, !turn.hasGivenUp {
+        while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
                 documents.add(document, score)
                 return documents.threshold
             }
-            await turn.count(stepCount)
+            await budget.count(stepCount)
         }
         for (document, score) in documents.all.sorted(by: { $0.document < $1.document }) {
-            if let place = try await segment.place(of: document, in: slice) { best.add(score, place) }
-            await turn.count(64)
+            if let place = try await segment.rowKey(of: document, in: slice) { best.add(score, place) }
+            await budget.count(64)
         }
     }
 
-    private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces) async
+    private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestRows) async
     {
         let slice: ClusteringSlice = self.slice
-        while !ranker.isAtEnd, !turn.hasGivenUp {
+        while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
-                if let place = segment.place(of: document, in: slice) { best.add(score, place) }
+                if let place = segment.rowKey(of: document, in: slice) { best.add(score, place) }
                 return best.threshold
             }
-            await turn.count(stepCount)
+            await budget.count(stepCount)
         }
     }
 }
 
 /// The highest-scoring distinct rows so far.
-private struct BestPlaces {
+private struct BestRows {
     let limit: Int
-    private(set) var all: [RankedPlace] = []
+    private(set) var all: [RankedRowKey] = []
     /// A row with exactly this score can still win by its ring position.
     private(set) var threshold: Float = 0
 
@@ -226,12 +226,12 @@ private struct BestPlaces {
     }
 
     mutating func add(_ score: Float, _ place: [UInt8]) {
-        all.append(RankedPlace(score: score, place: place))
+        all.append(RankedRowKey(score: score, place: place))
         if all.count >= 2 * limit { trim() }
     }
 
     mutating func trim() {
-        all = RankedPlace.best(all, limit: limit)
+        all = RankedRowKey.best(all, limit: limit)
         if all.count == limit { threshold = all[limit - 1].score }
     }
 }

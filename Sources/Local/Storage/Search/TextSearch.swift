@@ -60,27 +60,27 @@ public struct TextStatistics: Hashable, Sendable {
 }
 
 /// A row key with its score in the index. The row's text may have changed since it was indexed.
-public struct RankedPlace: Hashable, Sendable {
+public struct RankedRowKey: Hashable, Sendable {
     package var score: Float
-    /// An encoded `IndexPlace`.
-    package var place: [UInt8]
+    /// An encoded `IndexedRowKey`.
+    package var rowKey: [UInt8]
 
     package init(score: Float, place: [UInt8]) {
         self.score = score
-        self.place = place
+        self.rowKey = place
     }
 
     /// Returns the first `limit` distinct rows, by descending score and then in ring order.
     ///
     /// Applying it to the concatenated results of several sources gives their combined result.
-    package static func best(_ places: [RankedPlace], limit: Int) -> [RankedPlace] {
+    package static func best(_ places: [RankedRowKey], limit: Int) -> [RankedRowKey] {
         var seen: TermTable = TermTable()
-        var best: [RankedPlace] = []
+        var best: [RankedRowKey] = []
         for ranked in places.sorted(by: {
-            $0.score == $1.score ? ByteOrder.precedes($0.place, $1.place) : $0.score > $1.score
+            $0.score == $1.score ? ByteOrder.precedes($0.rowKey, $1.rowKey) : $0.score > $1.score
         }) {
             if best.count == limit { break }
-            if ranked.place.withUnsafeBytes({ seen.add($0) }) == best.count { best.append(ranked) }
+            if ranked.rowKey.withUnsafeBytes({ seen.add($0) }) == best.count { best.append(ranked) }
         }
         return best
     }

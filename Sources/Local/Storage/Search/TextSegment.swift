@@ -12,14 +12,14 @@ protocol TextSegment: AnyObject {
     func documents(in slice: ClusteringSlice) async throws(StorageError) -> Range<Int>
 
     /// Returns a document's row key, or nil if the segment is unordered and the document is outside `slice`.
-    func place(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]?
+    func rowKey(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]?
 
     /// - Parameter term: encoded by `StoredTerm`.
-    func postings(of term: [UInt8]) async throws(StorageError) -> HeldBytes?
+    func postings(of term: [UInt8]) async throws(StorageError) -> RetainedBytes?
 
     /// Calls `take` with the posting list of each term that starts with `prefix`, unless the search is aborted.
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError)
 
     func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async throws(StorageError) -> TextStatistics

@@ -15,7 +15,7 @@ package struct BackupCapture: Sendable {
 
     package var files: [File] = []
     /// The tokens for which the files may lack rows or tombstones.
-    package var lacking: TokenRanges = .none
+    package var incompleteRanges: TokenRanges = .none
 }
 
 extension StorageEngine {
@@ -26,12 +26,12 @@ extension StorageEngine {
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
             // Cleanup runs one SSTable at a time, so unowned tokens may have rows whose tombstones are gone.
-            capture.lacking = table.incompleteRanges.union(
+            capture.incompleteRanges = table.incompleteRanges.union(
                 TokenRanges(table.rangeState.owned?.missing(in: shard.tokens) ?? []))
             for file in table.sstables {
                 guard let tokens = file.table.tokens else { continue }
                 guard table.rangeState.corruptSSTables[file.generation] == nil else {
-                    capture.lacking = capture.lacking.union(TokenRanges([tokens]))
+                    capture.incompleteRanges = capture.incompleteRanges.union(TokenRanges([tokens]))
                     continue
                 }
                 let captured: CapturedFile = CapturedFile(
@@ -42,28 +42,28 @@ extension StorageEngine {
         }
         let found: [BackupCapture] = parts.compactMap(\.self)
         guard found.count == shards.count else { return nil }
-        return BackupCapture(files: found.flatMap(\.files), lacking: TokenRanges(found.flatMap(\.lacking.runs)))
+        return BackupCapture(files: found.flatMap(\.files), incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
     }
 }
 
 /// Reads a captured SSTable sequentially and verifies its checksums, so that corruption is not copied unnoticed.
 package struct CheckedFileReader {
     private let file: BackupCapture.File
-    private var chain: BlockChain
+    private var chain: BlockScanner
     private var offset: Int = 0
     private var fetcher: BlockFetcher
-    private var walk: TreeWalk
+    private var walk: BlockIndexCursor
     /// The data block that the index cursor has reached.
     private var upcoming: BlockLocation?
     private var isWalking: Bool = true
 
-    private static let bytesPerTurn: Int = 128 << 10
+    private static let bytesPerYield: Int = 128 << 10
 
     package init(_ file: BackupCapture.File) {
         self.file = file
-        self.chain = BlockChain(file.captured.table.file, form: file.captured.table.form)
+        self.chain = BlockScanner(file.captured.table.file, form: file.captured.table.format)
         self.fetcher = BlockFetcher(file.captured.table, cache: nil, isScan: false)
-        self.walk = TreeWalk(file.captured.table.rows)
+        self.walk = BlockIndexCursor(file.captured.table.rows)
     }
 
     /// Returns up to `count` more bytes, or nil at the end.
@@ -75,14 +75,14 @@ package struct CheckedFileReader {
         guard offset < end else { return nil }
         var yielded: Int = chain.offset
         while chain.offset < end, let part = try await nextPart() {
-            if case .damage(let block) = part { throw report(at: block.offset, "a block has a wrong checksum") }
-            guard chain.offset - yielded >= CheckedFileReader.bytesPerTurn else { continue }
+            if case .corrupt(let block) = part { throw report(at: block.offset, "a block has a wrong checksum") }
+            guard chain.offset - yielded >= CheckedFileReader.bytesPerYield else { continue }
             yielded = chain.offset
             await Task.yield()
         }
         if end == table.byteCount {
             let footer: [UInt8] = try await chain.footer()
-            do throws(BlockDamage) {
+            do throws(BlockCorruption) {
                 _ = try SSTableFooter(footer, endingAt: end)
             } catch { throw report(at: chain.end, error.reason) }
         }
@@ -93,7 +93,7 @@ package struct CheckedFileReader {
     }
 
     /// Data blocks, which make up most of the file, are located through the index. Other blocks are found by scanning.
-    private mutating func nextPart() async throws(StorageError) -> BlockChain.Part? {
+    private mutating func nextPart() async throws(StorageError) -> BlockScanner.Part? {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while isWalking, (upcoming?.offset ?? -1) < chain.offset {
             do throws(StorageError) {
@@ -115,7 +115,7 @@ package struct CheckedFileReader {
         let error: StorageError = .damaged(file: file.captured.table.path, offset: offset, reason: reason)
         file.shard.loop.execute { [file] in
             guard let table = file.shard.table(file.table) else { return }
-            file.shard.maintenance.corruption.damageFound(in: file.generation, of: table, error)
+            file.shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
         }
         return error
     }

@@ -18,7 +18,7 @@ struct SafetySnapshots: Sendable {
 
     private static let hourMilliseconds: Int64 = 3_600_000
     /// Counted from the start of the hour, so that each SSTable stays for at least a day.
-    private static let lifeMilliseconds: Int64 = 25 * hourMilliseconds
+    private static let retentionMilliseconds: Int64 = 25 * hourMilliseconds
 
     let disk: any Disk
     let dataDirectory: String
@@ -40,8 +40,8 @@ struct SafetySnapshots: Sendable {
         let directory: String = "\(parent)/\(Snapshot.folderName(table))"
         var manifest = SnapshotManifest(
             files: try await sstables(in: directory), createdMilliseconds: now,
-            expiresMilliseconds: hour + SafetySnapshots.lifeMilliseconds)
-        manifest.givesWay = true
+            expiresMilliseconds: hour + SafetySnapshots.retentionMilliseconds)
+        manifest.isEvictable = true
         try await disk.createDirectory(directory)
         // Write the manifest first, so that a crash cannot leave links that never expire.
         try await disk.replace(SnapshotManifest.name, with: manifest.text, in: directory, shard: shard)
@@ -61,7 +61,7 @@ struct SafetySnapshots: Sendable {
     /// Removes safety snapshots, oldest first, until `wanted` bytes are free.
     ///
     /// - Returns: the names of the removed snapshots.
-    func giveWay(until wanted: Int) async throws(DiskError) -> [String] {
+    func evict(until wanted: Int) async throws(DiskError) -> [String] {
         guard try await disk.freeByteCount(dataDirectory) < wanted else { return [] }
         var removed: [String] = []
         for (name, directory) in try await all() {
@@ -82,7 +82,7 @@ struct SafetySnapshots: Sendable {
         for name in try await names(in: folder) {
             for table in try await names(in: "\(folder)/\(name)") where Snapshot.parts(of: table) != nil {
                 let directory: String = "\(folder)/\(name)/\(table)"
-                guard let manifest = try await manifest(in: directory), manifest.givesWay else { continue }
+                guard let manifest = try await manifest(in: directory), manifest.isEvictable else { continue }
                 found.append((manifest.createdMilliseconds, name, directory))
             }
         }
@@ -136,10 +136,10 @@ extension Disk {
 
 extension StorageEngine {
     /// Removes the snapshots created by cleanup and self-healing if disk space is low.
-    package func makeRoom() async throws(StorageError) {
+    package func reclaimDiskSpace() async throws(StorageError) {
         let shard: ShardStore = shards[0]
         try await LoopCall<Void>("make room", on: shard.loop, of: host) { () throws(StorageError) in
-            await shard.backups.makeRoom()
+            await shard.backups.reclaimDiskSpace()
         }.value()
     }
 }

@@ -43,7 +43,7 @@ final class ShardBackups: @unchecked Sendable {
                 try await host.disk.syncDirectory(path)
             }
         } catch {
-            health.report(.backupFailed(table: table.title, StorageError(error)))
+            health.report(.backupFailed(table: table.displayName, StorageError(error)))
         }
     }
 
@@ -55,7 +55,7 @@ final class ShardBackups: @unchecked Sendable {
             try await writeSchema(of: table, into: directory)
             try await host.disk.syncDirectory(directory)
         } catch {
-            health.report(.backupFailed(table: table.title, StorageError(error)))
+            health.report(.backupFailed(table: table.displayName, StorageError(error)))
         }
     }
 
@@ -66,7 +66,7 @@ final class ShardBackups: @unchecked Sendable {
 
     /// A generation that no manifest has recorded is reused after a crash, so its name may already exist.
     private func link(_ file: LiveSSTable, into directory: String) async throws(DiskError) {
-        let name: String = CopyName.of(file, shard: index)
+        let name: String = SnapshotFileName.of(file, shard: index)
         var target: String = "\(directory)/\(name)"
         var count = 0
         while try await host.disk.kind(of: target) != nil {
@@ -96,7 +96,7 @@ final class ShardBackups: @unchecked Sendable {
             if let pace, place > 0 { try await pause(.nanoseconds(1_000_000_000 / Int64(pace))) }
             do throws(DiskError) {
                 try await host.disk.link(
-                    file.table.path, to: "\(directory)/\(CopyName.of(file, shard: index))")
+                    file.table.path, to: "\(directory)/\(SnapshotFileName.of(file, shard: index))")
             } catch {
                 throw StorageError(error)
             }
@@ -130,14 +130,14 @@ final class ShardBackups: @unchecked Sendable {
     func keepRecoverable(
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
-        try await keepLinks(files.map { ($0.table.path, CopyName.of($0, shard: index)) }, of: table, for: reason)
+        try await keepLinks(files.map { ($0.table.path, SnapshotFileName.of($0, shard: index)) }, of: table, for: reason)
     }
 
     /// Links an SSTable that could not be opened into a safety snapshot, if it exists.
-    func keepRecoverable(unopened file: DamagedFile, of table: TableStore) async throws(StorageError) {
+    func keepRecoverable(unopened file: CorruptSSTable, of table: TableStore) async throws(StorageError) {
         // A file that the disk cannot even look up must not block self-healing.
         guard file.entry.byteCount > 0, case .file? = try? await host.disk.kind(of: file.path) else { return }
-        let name: String = CopyName.of(generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
+        let name: String = SnapshotFileName.of(generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
         try await keepLinks([(file.path, name)], of: table, for: .corrupt)
     }
 
@@ -153,15 +153,15 @@ final class ShardBackups: @unchecked Sendable {
                 nowMilliseconds: host.time.wallMicroseconds / 1_000)
         } catch {
             guard case .outOfSpace = error else { throw StorageError(error) }
-            health.report(.backupFailed(table: table.title, StorageError(error)))
+            health.report(.backupFailed(table: table.displayName, StorageError(error)))
         }
     }
 
     /// Removes safety snapshots until `byteCount` bytes are free, in addition to the space that flushes need.
-    func makeRoom(for byteCount: Int = 0) async {
+    func reclaimDiskSpace(for byteCount: Int = 0) async {
         do throws(DiskError) {
-            let names: [String] = try await safetySnapshots.giveWay(until: byteCount + options.memtableByteCount)
-            if !names.isEmpty { health.report(.snapshotsGaveWay(names)) }
+            let names: [String] = try await safetySnapshots.evict(until: byteCount + options.memtableByteCount)
+            if !names.isEmpty { health.report(.snapshotsEvicted(names)) }
         } catch {
             // Either another shard is removing the same snapshot, or the disk failed and the caller's next write
             // reports it.

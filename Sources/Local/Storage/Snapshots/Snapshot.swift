@@ -12,7 +12,7 @@ package struct Snapshot: Sendable, Hashable {
     package var expiresMilliseconds: Int64?
     package var byteCount: Int
     /// The size of the files that only the snapshot keeps on disk.
-    package var ownByteCount: Int
+    package var exclusiveByteCount: Int
     package var folder: String
 
     private static let folderNameByteLimit: Int = 255
@@ -39,7 +39,7 @@ package struct Snapshot: Sendable, Hashable {
     }
 
     /// Whether `name` is a valid snapshot name, which can only refer to a direct child of the snapshots directory.
-    package static func isName(_ name: String) -> Bool {
+    package static func isValidName(_ name: String) -> Bool {
         !name.isEmpty && name.utf8.count <= 200 && name != "." && name != ".."
             && name.utf8.allSatisfy { $0 > 0x20 && $0 != 0x2F && $0 != 0x7F }
     }
@@ -51,7 +51,7 @@ struct SnapshotManifest: Equatable {
     var createdMilliseconds: Int64
     var expiresMilliseconds: Int64?
     /// Whether the node removes the snapshot early when disk space is low (`SafetySnapshots`).
-    var givesWay = false
+    var isEvictable = false
 
     static let name = "manifest.json"
     static let schemaName = "schema.cql"
@@ -63,7 +63,7 @@ struct SnapshotManifest: Equatable {
         if let expiresMilliseconds {
             text += "  \"expires_at\": \(time(expiresMilliseconds)),\n  \"expires_at_ms\": \(expiresMilliseconds),\n"
         }
-        if givesWay { text += "  \"gives_way\": true,\n" }
+        if isEvictable { text += "  \"gives_way\": true,\n" }
         let names: [String] = files.map { "    \"\($0)\"" }
         text += "  \"ephemeral\": false,\n  \"files\": [\n" + names.joined(separator: ",\n") + "\n  ]\n}\n"
         return text
@@ -88,6 +88,6 @@ struct SnapshotManifest: Equatable {
         files = names.compactMap { if case .string(let name) = $0 { name } else { nil } }
         createdMilliseconds = created
         expiresMilliseconds = number("expires_at_ms")
-        givesWay = members.contains { $0.name == "gives_way" && $0.value == .boolean(true) }
+        isEvictable = members.contains { $0.name == "gives_way" && $0.value == .boolean(true) }
     }
 }

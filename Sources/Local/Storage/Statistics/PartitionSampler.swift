@@ -64,12 +64,12 @@ package final class PartitionSampler: @unchecked Sendable {
 
     package subscript(kind: Kind) -> Counts { counts[kind.rawValue] }
 
-    func noteRead(_ table: UUID, _ key: UnsafeRawBufferPointer) {
+    func recordRead(_ table: UUID, _ key: UnsafeRawBufferPointer) {
         guard tables.isEmpty || tables.contains(table) else { return }
         count(.reads, Partition(table: table, key: [UInt8](key)), 1)
     }
 
-    func noteWrite(_ table: UUID, _ mutation: RawSpan) {
+    func recordWrite(_ table: UUID, _ mutation: RawSpan) {
         guard tables.isEmpty || tables.contains(table) else { return }
         guard let reader = try? MutationReader(mutation) else { return }
         let partition = Partition(table: table, key: [UInt8](copying: reader.key))
@@ -81,10 +81,10 @@ package final class PartitionSampler: @unchecked Sendable {
         let place: Int = kind.rawValue
         counts[place].byPartition[partition, default: 0] += weight
         counts[place].total += weight
-        if counts[place].byPartition.count > capacity { forgetRarer(place) }
+        if counts[place].byPartition.count > capacity { evictLessFrequent(place) }
     }
 
-    private func forgetRarer(_ place: Int) {
+    private func evictLessFrequent(_ place: Int) {
         let sorted: [Int] = counts[place].byPartition.values.sorted(by: >)
         let limit: Int = sorted[capacity / 2]
         counts[place].error += limit

@@ -31,13 +31,13 @@ package final class CapturedRows: @unchecked Sendable {
     }
 
     /// The number of rows between yields to other tasks on the event loop.
-    private static let rowsPerTurn: Int = 128
+    private static let rowsPerYield: Int = 128
 
     init(_ capture: StreamCapture, _ wanted: TokenRanges, from position: StreamPosition?) {
         self.capture = capture
         self.position = position
         var pieces: [Piece] = []
-        for part in capture.parts where !part.rest.isEmpty {
+        for part in capture.parts where !part.rowSources.isEmpty {
             for run in wanted.clamped(to: part.shard.tokens).runs where capture.ranges.contains(run) {
                 pieces.append(Piece(part: part, run: run))
             }
@@ -62,7 +62,7 @@ package final class CapturedRows: @unchecked Sendable {
         }
         isAtEnd = pieces.isEmpty
         var flags: ChunkFlags = continues ? .continues : []
-        if isInPartition { flags.formUnion(.isCut) }
+        if isInPartition { flags.formUnion(.endsInPartition) }
         if isAtEnd { flags.formUnion(.isLast) }
         output.overwrite(flags.rawValue, at: 0)
         return output.array()
@@ -72,7 +72,7 @@ package final class CapturedRows: @unchecked Sendable {
     private func fill(_ piece: Piece, _ byteCount: Int) async throws(StorageError) -> Bool {
         if self.cursor == nil { self.cursor = try makeCursor(piece) }
         guard let cursor = self.cursor else { return true }
-        var untilTurn: Int = CapturedRows.rowsPerTurn
+        var untilTurn: Int = CapturedRows.rowsPerYield
         while true {
             switch try cursor.step() {
             case .blocked: try await cursor.load()
@@ -89,7 +89,7 @@ package final class CapturedRows: @unchecked Sendable {
             }
             untilTurn -= 1
             if untilTurn == 0 {
-                untilTurn = CapturedRows.rowsPerTurn
+                untilTurn = CapturedRows.rowsPerYield
                 await Task.yield()
             }
         }
@@ -105,7 +105,7 @@ package final class CapturedRows: @unchecked Sendable {
             let (first, last): (Token, Token) = (piece.run.lowerBound, piece.run.upperBound)
             command = ReadCommand(partitions: .range(start: .before(first), end: .after(last)))
         }
-        let sources: [any SourceCursor] = piece.part.rest.compactMap { file in
+        let sources: [any SourceCursor] = piece.part.rowSources.compactMap { file in
             guard let tokens = file.tokens, tokens.overlaps(piece.run) else { return nil }
             return file.makeCursor(command, cache: nil, avoiding: piece.part.avoided[file.path])
         }
@@ -150,6 +150,6 @@ struct ChunkFlags: OptionSet {
     let rawValue: UInt8
 
     static let continues = ChunkFlags(rawValue: 1)
-    static let isCut = ChunkFlags(rawValue: 2)
+    static let endsInPartition = ChunkFlags(rawValue: 2)
     static let isLast = ChunkFlags(rawValue: 4)
 }

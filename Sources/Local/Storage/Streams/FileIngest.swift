@@ -51,7 +51,7 @@ package final class FileIngest: @unchecked Sendable {
         let call = LoopCall<UInt64>("number a streamed file", on: first.shard.loop, of: ingest.host) {
             () throws(StorageError) in
             try await first.shard.directory.ensureManifest()
-            return first.shard.directory.takeGeneration()
+            return first.shard.directory.allocateGeneration()
         }
         let generation: UInt64 = try await call.value()
         let path: String = first.shard.directory.folder + "/" + SSTableName.temporary(generation)
@@ -98,7 +98,7 @@ package final class FileIngest: @unchecked Sendable {
         try await verify(path)
         let last: Int = ingest.slices.shard(of: offer.tokens.upperBound)
         for index in first.shard.index...last {
-            try await take(path, into: ingest.shards[index], isFirst: index == first.shard.index)
+            try await linkAndOpen(path, into: ingest.shards[index], isFirst: index == first.shard.index)
         }
         isEnded = true
     }
@@ -122,7 +122,7 @@ package final class FileIngest: @unchecked Sendable {
     }
 
     /// Links the file into a shard's directory and opens it there.
-    private func take(_ path: String, into ingest: ShardIngest, isFirst: Bool) async throws(StorageError) {
+    private func linkAndOpen(_ path: String, into ingest: ShardIngest, isFirst: Bool) async throws(StorageError) {
         let (offer, generation): (OfferedFile, UInt64) = (offer, generation)
         let shard: ShardStore = ingest.shard
         guard shard.tokens.overlaps(offer.tokens) else { return }
@@ -131,7 +131,7 @@ package final class FileIngest: @unchecked Sendable {
             var number: UInt64 = generation
             if !isFirst {
                 try await shard.directory.ensureManifest()
-                number = shard.directory.takeGeneration()
+                number = shard.directory.allocateGeneration()
                 do throws(DiskError) {
                     try await shard.host.disk.link(path, to: shard.directory.folder + "/" + SSTableName.file(number))
                     try await shard.host.disk.syncDirectory(shard.directory.folder)

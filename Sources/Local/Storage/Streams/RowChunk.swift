@@ -33,13 +33,13 @@ struct RowChunk {
         self.bytes = bytes
         self.flags = ChunkFlags(rawValue: first)
         self.isInPartition = flags.contains(.continues)
-        if flags.isSuperset(of: [.isCut, .isLast]) { throw .invalid(offset: 0, what: "a last chunk that is cut") }
+        if flags.isSuperset(of: [.endsInPartition, .isLast]) { throw .invalid(offset: 0, what: "a last chunk that is cut") }
     }
 
     /// Returns the next part, or `.end`.
     mutating func next() throws(DecodingError) -> Part {
         guard offset < bytes.count else {
-            guard isInPartition == flags.contains(.isCut) else {
+            guard isInPartition == flags.contains(.endsInPartition) else {
                 throw .invalid(offset: offset, what: "a partition without an end")
             }
             return .end

@@ -26,9 +26,9 @@ final class RowIngest: @unchecked Sendable {
     private(set) var position: StreamPosition?
 
     /// The number of rows between yields to other tasks on the event loop.
-    private static let rowsPerTurn: Int = 128
+    private static let rowsPerYield: Int = 128
     /// Caps the peer's partition count estimate, which sizes the Bloom filter.
-    private static let expectationLimit: Int = 1 << 22
+    private static let partitionEstimateLimit: Int = 1 << 22
 
     init(
         _ shard: ShardStore, _ table: TableStore, _ ranges: TokenRanges, expectedPartitionCount: Int,
@@ -37,7 +37,7 @@ final class RowIngest: @unchecked Sendable {
         self.shard = shard
         self.table = table
         self.ranges = ranges.clamped(to: shard.tokens)
-        self.expectedPartitionCount = max(64, min(expectedPartitionCount, RowIngest.expectationLimit))
+        self.expectedPartitionCount = max(64, min(expectedPartitionCount, RowIngest.partitionEstimateLimit))
         self.fileByteCountLimit = fileByteCountLimit
     }
 
@@ -50,7 +50,7 @@ final class RowIngest: @unchecked Sendable {
         guard chunk.flags.contains(.continues) == (partition != nil) else {
             throw .decoding(.invalid(offset: 0, what: "a chunk that does not continue the one before"))
         }
-        var untilTurn: Int = RowIngest.rowsPerTurn
+        var untilTurn: Int = RowIngest.rowsPerYield
         while true {
             let part: RowChunk.Part = try decoded { () throws(DecodingError) in try chunk.next() }
             switch part {
@@ -61,7 +61,7 @@ final class RowIngest: @unchecked Sendable {
             }
             untilTurn -= 1
             if let writer, untilTurn == 0 || writer.needsDrain {
-                untilTurn = RowIngest.rowsPerTurn
+                untilTurn = RowIngest.rowsPerYield
                 if writer.needsDrain { try await writer.drain() }
                 await Task.yield()
             }
@@ -150,9 +150,9 @@ final class RowIngest: @unchecked Sendable {
 
     private func makeWriter() async throws(StorageError) -> SSTableWriter {
         try await shard.directory.ensureManifest()
-        generation = shard.directory.takeGeneration()
+        generation = shard.directory.allocateGeneration()
         let options = SSTableWriter.Options(
-            table: table.definition, form: shard.directory.fileForm, generation: generation,
+            table: table.definition, form: shard.directory.sstableFormat, generation: generation,
             expectedPartitionCount: expectedPartitionCount, createdSeconds: shard.host.time.wallSeconds)
         last = nil
         return try await SSTableWriter.create(in: shard.directory.folder, disk: shard.host.disk, options: options)

@@ -37,12 +37,12 @@ extension ShardStore {
             }
             table.replaceSSTables(removing: [], adding: files)
         }
-        suspect(files, of: table)
+        addCleanupCandidates(files, of: table)
         maintenance.scheduler.requestCompaction(table)
-        // The memtable may contain duplicates of these texts, and `TextCopies` compares only SSTables.
+        // The memtable may contain duplicates of these texts, and `DuplicateTextDetector` compares only SSTables.
         if !table.textIndexes.isEmpty, table.memtable != nil, hasLog { maintenance.flusher.requestFlush(table) }
         // More streams usually follow, so optional compactions wait until they have finished.
-        if origin == .stream { maintenance.scheduler.waitForQuiet() }
+        if origin == .stream { maintenance.scheduler.restartIdleTimer() }
         return .live
     }
 

@@ -35,7 +35,7 @@ package final class StreamCapture: Sendable {
     /// The SSTables that are streamed as entire files.
     package let files: [CapturedFile]
     /// The requested tokens for which this replica was incomplete: the capture may lack rows and tombstones there.
-    package let lacking: TokenRanges
+    package let incompleteRanges: TokenRanges
     let parts: [ShardCapture]
     let host: Host
 
@@ -44,20 +44,20 @@ package final class StreamCapture: Sendable {
         self.ranges = ranges
         self.parts = parts
         self.host = host
-        self.files = parts.flatMap(\.whole)
-        self.lacking = TokenRanges(parts.flatMap(\.lacking.runs))
+        self.files = parts.flatMap(\.entireFiles)
+        self.incompleteRanges = TokenRanges(parts.flatMap(\.incompleteRanges.runs))
     }
 
     /// The deletion summaries of `files`, followed by that of the data streamed as rows.
     package var deletions: [DeletionSummary] {
-        files.map(\.deletions) + [parts.reduce(DeletionSummary.none) { $0.merged(with: $1.restDeletions) }]
+        files.map(\.deletions) + [parts.reduce(DeletionSummary.none) { $0.merged(with: $1.rowDeletions) }]
     }
 
     /// Estimates the amount of data that is streamed row by row.
-    package func estimatedRest(in wanted: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
+    package func estimatedRowStreamSize(in wanted: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
         var byteCount = 0.0
         var partitionCount = 0.0
-        for file in parts.flatMap(\.rest) {
+        for file in parts.flatMap(\.rowSources) {
             guard let tokens = file.tokens else { continue }
             let statistics: SSTableStatistics = file.statistics
             // Only part of the tokens of an SSTable shared with other shards is visible here.
@@ -81,13 +81,13 @@ package final class StreamCapture: Sendable {
 /// One shard's part of a capture.
 struct ShardCapture: Sendable {
     let shard: ShardStore
-    var whole: [CapturedFile] = []
+    var entireFiles: [CapturedFile] = []
     /// The SSTables streamed as rows, such as those that are only partly requested or too small to send as a file.
-    var rest: [SSTable] = []
-    var restDeletions: DeletionSummary = .none
-    /// The tokens to skip in the SSTables of `rest`, by path: those that are unreadable or are being cleaned up.
+    var rowSources: [SSTable] = []
+    var rowDeletions: DeletionSummary = .none
+    /// The tokens to skip in the SSTables of `rowSources`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
-    var lacking: TokenRanges = .none
+    var incompleteRanges: TokenRanges = .none
 
     /// Creates an empty capture.
     init(of shard: ShardStore) {
@@ -96,7 +96,7 @@ struct ShardCapture: Sendable {
 
     init(_ table: TableStore, _ ranges: TokenRanges, wholeByteCount: Int) {
         self.shard = table.shard
-        self.lacking = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
+        self.incompleteRanges = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
         // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
         let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.rangeState.owned?.missing(in: $0) ?? [] })
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
@@ -105,21 +105,21 @@ struct ShardCapture: Sendable {
             if let damaged = table.rangeState.corruptSSTables[file.generation] {
                 // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would
                 // detect them.
-                rest.append(file.table)
+                rowSources.append(file.table)
                 if let lost = damaged.lost, !lost.isEmpty {
                     avoided[file.table.path] = lost.union(foreign)
-                    lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
+                    incompleteRanges = incompleteRanges.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
                 }
             } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
                 // An imported SSTable may have a newer format that peers cannot read yet.
-                file.table.form <= shard.directory.fileForm
+                file.table.format <= shard.directory.sstableFormat
             {
-                whole.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
+                entireFiles.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
                 continue
             } else {
-                rest.append(file.table)
+                rowSources.append(file.table)
             }
-            restDeletions = restDeletions.merged(with: file.entry.deletions.measured)
+            rowDeletions = rowDeletions.merged(with: file.entry.deletions.measured)
         }
     }
 }
@@ -129,7 +129,7 @@ extension StorageEngine {
     /// the call.
     ///
     /// - Parameter wholeByteCount: smaller SSTables are never streamed as entire files.
-    /// - Returns: nil if the table does not exist. The caller must check `lacking` before treating the capture as
+    /// - Returns: nil if the table does not exist. The caller must check `incompleteRanges` before treating the capture as
     ///   complete.
     package func capture(
         table id: UUID, ranges: TokenRanges, wholeByteCount: Int = 256 << 10

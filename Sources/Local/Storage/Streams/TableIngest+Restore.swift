@@ -37,10 +37,10 @@ extension TableIngest {
         let ranges: TokenRanges = wanted.clamped(to: shard.tokens)
         if ranges.isEmpty { return }
         var part: ShardCapture = ShardCapture(of: shard)
-        part.rest = [file]
+        part.rowSources = [file]
         let capture: StreamCapture = StreamCapture(tableID, ranges, [part], host: host)
         let rows: CapturedRows = capture.rows(in: ranges)
-        let count: Int = capture.estimatedRest(in: ranges).partitionCount
+        let count: Int = capture.estimatedRowStreamSize(in: ranges).partitionCount
         let writer: RowIngest = try await on(shard.index) {
             RowIngest(shard, $0.table, ranges, expectedPartitionCount: count, fileByteCountLimit: $0.fileByteCountLimit)
         }

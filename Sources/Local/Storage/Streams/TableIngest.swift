@@ -17,7 +17,7 @@ package final class TableIngest: Sendable {
         /// The table was truncated after the ingest started, so at least some of the data predates the truncation.
         case truncated
         /// The table was dropped.
-        case gone
+        case dropped
     }
 
     package let tableID: UUID
@@ -211,7 +211,7 @@ final class ShardIngest: @unchecked Sendable {
 
     /// Whether the table is still the one that the ingest started with. A recreated table has a different store.
     var outcome: TableIngest.Outcome {
-        guard shard.table(table.id) === table, !table.isDropped else { return .gone }
+        guard shard.table(table.id) === table, !table.isDropped else { return .dropped }
         return table.counters.truncationCount == truncationCount ? .live : .truncated
     }
 
@@ -240,7 +240,7 @@ final class ShardIngest: @unchecked Sendable {
     func link(_ imported: [ImportedFiles.File]) async throws(StorageError) {
         try await shard.directory.ensureManifest()
         for wanted in imported where wanted.tokens.overlaps(shard.tokens) {
-            let generation: UInt64 = shard.directory.takeGeneration()
+            let generation: UInt64 = shard.directory.allocateGeneration()
             let file: SSTable
             do throws(StorageError) {
                 file = try await open(wanted, as: generation)

@@ -58,7 +58,7 @@ extension AnalyzerChain {
         case "edgengram": tokenizer = .grams(try step.gramSizes(isEdge: true, default: 1...1))
         default: throw InvalidValue("there is no tokenizer '\(step.name)'. The tokenizers are: \(tokenizerNames)")
         }
-        try step.checkNothingIsLeft()
+        try step.rejectUnknownArguments()
         return tokenizer
     }
 
@@ -84,7 +84,7 @@ extension AnalyzerChain {
         default:
             throw InvalidValue("there is no filter '\(step.name)'. The filters are: \(AnalyzerChain.filterNames)")
         }
-        try step.checkNothingIsLeft()
+        try step.rejectUnknownArguments()
     }
 
     private mutating func expand(_ wanted: Expansion) throws(InvalidValue) {
@@ -120,7 +120,7 @@ private struct AnalyzerStep {
         if name.isEmpty { throw malformed }
     }
 
-    func checkNothingIsLeft() throws(InvalidValue) {
+    func rejectUnknownArguments() throws(InvalidValue) {
         if let unknown = arguments.keys.min() { throw InvalidValue("\(name) has no argument '\(unknown)'") }
     }
 

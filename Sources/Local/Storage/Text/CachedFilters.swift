@@ -8,7 +8,7 @@ final class CachedFilters {
     private static let entryByteCount: Int = 48
     private static let termOffset: Int = 26
     /// The cache grows with misses up to this many entries, which is 1.5 MiB.
-    private static let mostEntryCount: Int = 1 << 15
+    private static let maximumEntryCount: Int = 1 << 15
 
     private let filters: [(filter: WordFilter, stemmer: Stemmer?)]
     private let isEmpty: Bool
@@ -84,7 +84,7 @@ final class CachedFilters {
 
     private func remember(_ term: [UInt8], of word: UnsafeRawBufferPointer) {
         missCount += 1
-        if missCount > mask, mask + 1 < CachedFilters.mostEntryCount {
+        if missCount > mask, mask + 1 < CachedFilters.maximumEntryCount {
             entries.deallocate()
             entries = CachedFilters.allocate(8 * (mask + 1))
             (mask, missCount) = (8 * (mask + 1) - 1, 0)

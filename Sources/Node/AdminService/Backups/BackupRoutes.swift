@@ -50,14 +50,14 @@ struct BackupRoutes: Sendable {
             let waits: Bool = try query.flag(.wait, default: true)
             let plan: BackupPlan = try BackupPlan(
                 BackupStatement(try read(&query), options: try query.options()), keyspace: nil)
-            try plan.check(BackupRights(actor))
+            try plan.check(BackupAuthorizer(actor))
             let commands: BackupCommands = BackupCommands(service, actor)
             guard plan.statement.startsJob, try plan.flag(.detached) != true else {
                 guard let rows = try await commands.run(plan) else { return .json(.object([])) }
                 return .json(.record(["rows": rows.json]))
             }
             let operation: Operation = follow(try service.job(try await commands.submit(plan)), service, commands)
-            return waits ? .operation(operation) : .json(await operation.present().json)
+            return waits ? .operation(operation) : .json(await operation.currentReport().json)
         }
     }
 
@@ -79,26 +79,26 @@ struct BackupRoutes: Sendable {
         return operation
     }
 
-    private func overview(_ service: BackupService, _ actor: Actor?) async throws -> JSONValue {
+    private func overview(_ service: BackupService, _ actor: Principal?) async throws -> JSONValue {
         let commands: BackupCommands = BackupCommands(service, actor)
         let age: Int? = try service.totals().lastSuccessMicroseconds.map {
             Int(max(0, time.wallMicroseconds - $0) / 1_000)
         }
         return .record([
-            "last_success_age_ms": .optional(age), "is_filtered": .boolean(!BackupRights(actor).sees(nil)),
+            "last_success_age_ms": .optional(age), "is_filtered": .boolean(!BackupAuthorizer(actor).mayList(nil)),
             "schedules": try commands.schedules().json, "jobs": try await commands.jobs().json,
         ])
     }
 
     private func route(
         _ method: AdminRoute.Method, _ path: String,
-        _ answer: @escaping @Sendable (HTTPRequest, BackupService, Actor?) async throws -> AdminAnswer
+        _ answer: @escaping @Sendable (HTTPRequest, BackupService, Principal?) async throws -> AdminResponse
     ) -> AdminRoute {
         AdminRoute(
             method, path,
             forCaller: { (request, caller) throws(AdminFailure) in
                 let parts: any BackupParts = try source.current().parts
-                let actor: Actor? = caller.role.flatMap { parts.authenticator.actor($0) }
+                let actor: Principal? = caller.role.flatMap { parts.authenticator.principal($0) }
                 if let role = caller.role, actor == nil { throw .forbidden("The role \(role) no longer exists.") }
                 do {
                     return try await answer(request, parts.backups, actor)

@@ -28,7 +28,7 @@ final class HistoryFailures: Sendable {
     }
 
     private static func warn(_ step: Step, _ error: any Error, _ log: Logger) {
-        var metadata: Logger.Metadata = ["reason": "\(StorageFailure.words(error))"]
+        var metadata: Logger.Metadata = ["reason": "\(StorageFailure.message(error))"]
         let message: Logger.Message
         switch step {
         case .sample: message = "Cannot sample the metrics; the dashboard shows a gap"

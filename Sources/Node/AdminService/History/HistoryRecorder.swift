@@ -112,14 +112,14 @@ struct HistoryRecorder: Sendable {
 
     private func load() async {
         #if PLANTS
-        if Plant.isOn(.historyLostOnRestart) { return }
+        if InjectedBug.isEnabled(.historyLostOnRestart) { return }
         #endif
         do {
             if let bytes: [UInt8] = try await file.read() { store.restore(try MetricHistory(bytes: bytes)) }
         } catch {
             parts.log.notice(
                 "Cannot read the dashboard's history; starting a new one",
-                metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.words(error))"])
+                metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.message(error))"])
         }
     }
 

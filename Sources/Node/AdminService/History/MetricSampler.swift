@@ -61,7 +61,7 @@ struct MetricSampler: Sendable {
         sample[.connections] = UInt64(parts.sessions.reduce(0) { $0 + $1.descriptions.count })
         // A node that is still joining the ring is not expected to serve clients.
         let isOwner: Bool = parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner ?? false
-        sample[.refusesClients] = await parts.door.isOpen || !isOwner ? 0 : 1
+        sample[.refusesClients] = await parts.clientListener.isOpen || !isOwner ? 0 : 1
         sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
         sample[.hints] = UInt64(clamping: await parts.hints.backlog().reduce(0) { $0 + $1.byteCount })
         sample[.repairCoverage] = repairCoverage(time)

@@ -5,7 +5,7 @@ import NodeMetrics
 extension MetricsRoutes {
     /// - Parameter now: microseconds since the Unix epoch.
     func writeBackups(_ writer: inout MetricsWriter, _ service: BackupService, now: Int64) async throws(AdminFailure) {
-        let (totals, schedules): (BackupTotals, [BackupSchedule]) = try await carryOut {
+        let (totals, schedules): (BackupTotals, [BackupSchedule]) = try await withAdminFailure {
             (try service.totals(), try service.schedules())
         }
         func seconds(_ microseconds: Int64) -> Int { Int(max(0, microseconds) / 1_000_000) }

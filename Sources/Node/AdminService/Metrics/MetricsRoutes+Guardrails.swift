@@ -16,7 +16,7 @@ extension MetricsRoutes {
         }
         writer.family("martlet_rate_limited_requests_total", .counter, "Requests that a rate limit refused.")
         for kind in RateLimits.Kind.allCases {
-            writer.sample(MetricsWriter.Labels(["limit": kind.rawValue]), guardrails.refusedCount(kind))
+            writer.sample(MetricsWriter.Labels(["limit": kind.rawValue]), guardrails.rejectedCount(kind))
         }
     }
 }

@@ -14,14 +14,14 @@ extension MetricsRoutes {
             writer.sample(MetricsWriter.Labels(["kind": kind.rawValue]), health.count(of: kind))
         }
         writer.family("martlet_storage_refuses_writes", .gauge, "1 while the node rejects writes.")
-        writer.sample(.none, health.refusal == nil ? 0 : 1)
+        writer.sample(.none, health.writeRejection == nil ? 0 : 1)
         writer.family("martlet_storage_damaged_files", .gauge, "Corrupt SSTables in quarantine.")
-        let damaged: [SetAsideFile] = health.setAside
+        let damaged: [QuarantinedSSTable] = health.setAside
         if damaged.isEmpty { writer.sample(.none, 0) }
         for file in damaged { writer.sample(MetricsWriter.Labels(["table": file.name, "file": file.path]), 1) }
         writer.family(
             "martlet_storage_incomplete_ranges", .gauge, "Token ranges in which this node has lost data of a table.")
-        let incomplete: [String: [SetAsideFile]] = Dictionary(
+        let incomplete: [String: [QuarantinedSSTable]] = Dictionary(
             grouping: damaged.filter { !$0.incompleteRanges.isEmpty }, by: \.name)
         if incomplete.isEmpty { writer.sample(.none, 0) }
         for (name, files) in incomplete.sorted(by: { $0.key < $1.key }) {
@@ -29,9 +29,9 @@ extension MetricsRoutes {
                 MetricsWriter.Labels(["table": name]), TokenRanges(files.flatMap(\.incompleteRanges.runs)).runs.count)
         }
         writer.family("martlet_storage_mended_files_total", .counter, "Corrupt SSTables that were repaired.")
-        writer.sample(.none, health.mendedCount)
+        writer.sample(.none, health.healedCount)
         // Omit the sample while the engine is closing.
-        if let patrol = try? await parts.engine.patrol() {
+        if let patrol = try? await parts.engine.scrubProgress() {
             writer.family(
                 "martlet_storage_verify_bytes", .gauge,
                 "SSTable bytes read and remaining in the current background verification pass.")

@@ -48,9 +48,9 @@ final class MetricsRoutes: Sendable {
     private func metrics() async throws(AdminFailure) -> [UInt8] {
         let (parts, metadata) = try source.current()
         let tables: MetricsLabels = metricsLabels(metadata)
-        let numbers: MetricsNumbers = try await carryOut {
-            MetricsNumbers(
-                try await parts.engine.figures(of: tables.ids, withPartitions: false),
+        let numbers: StorageMetricsSnapshot = try await withAdminFailure {
+            StorageMetricsSnapshot(
+                try await parts.engine.tableMetrics(of: tables.ids, withPartitions: false),
                 pending: try await parts.engine.pendingCompactions(), work: try await parts.engine.work())
         }
         var writer = MetricsWriter(capacity: 64 << 10 + tables.ids.count << 12)
@@ -77,7 +77,7 @@ final class MetricsRoutes: Sendable {
 
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
         if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
-        let made = MetricsLabels(StoredTables.all(in: LiveSchema.whole(metadata.schema)), epoch: metadata.schema.epoch)
+        let made = MetricsLabels(StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)), epoch: metadata.schema.epoch)
         labels.withLock { $0 = made }
         return made
     }
@@ -110,17 +110,17 @@ final class MetricsRoutes: Sendable {
         let now: Int64 = time.wallMicroseconds / 1_000_000
         writer.family(
             "martlet_certificate_remaining_seconds", .gauge, "Time until each port's TLS certificate expires.")
-        for end in certificates.ends {
+        for end in certificates.expiries {
             writer.sample(MetricsWriter.Labels(["port": end.port.rawValue]), Int(clamping: end.seconds - now))
         }
-        let doors: OpenDoors = parts.openDoors
+        let doors: UnprotectedPorts = parts.unprotectedPorts
         writer.family("martlet_open_doors", .gauge, "1 for each kind of access that is not protected.")
-        for door in OpenDoors.Door.allCases {
+        for door in UnprotectedPorts.PortExposure.allCases {
             writer.sample(MetricsWriter.Labels(["door": door.rawValue]), doors.reasons[door] == nil ? 0 : 1)
         }
         writer.family("martlet_node_impaired", .gauge, "1 for each capability that the node currently lacks.")
-        let condition: NodeCondition = parts.condition.current
-        for lack in NodeCondition.Lack.allCases {
+        let condition: NodeHealth = parts.condition.current
+        for lack in NodeHealth.Impairment.allCases {
             writer.sample(MetricsWriter.Labels(["lack": lack.rawValue]), condition[lack] == nil ? 0 : 1)
         }
     }
@@ -192,7 +192,7 @@ final class MetricsRoutes: Sendable {
     private func writeInternode(
         _ writer: inout MetricsWriter, _ parts: any MetricsParts, _ metadata: ClusterMetadata
     ) async {
-        let traffic: [(MetricsWriter.Labels, PeerTraffic)] = await parts.trafficWithOthers().compactMap { peer in
+        let traffic: [(MetricsWriter.Labels, PeerTraffic)] = await parts.peerTraffic().compactMap { peer in
             // A new node may have the address of one that has left, and a series must not appear twice.
             guard let member = metadata.member(peer.node), member.state != .left else { return nil }
             let labels = MetricsWriter.Labels(["peer": member.internode.description, "lane": "\(peer.lane)"])
@@ -263,11 +263,11 @@ protocol MetricsParts: Sendable {
     var hints: HintStore { get }
     var backups: BackupService { get }
     var delivery: HintDelivery { get }
-    var condition: ConditionKeeper { get }
+    var condition: HealthReporter { get }
     var authenticator: Authenticator { get }
     var sessions: [any ClientSessions] { get }
-    var openDoors: OpenDoors { get }
-    func trafficWithOthers() async -> [PeerTraffic]
+    var unprotectedPorts: UnprotectedPorts { get }
+    func peerTraffic() async -> [PeerTraffic]
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int)
     func clientHistory() async -> ClientHistory
 }

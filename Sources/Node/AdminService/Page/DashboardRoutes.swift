@@ -68,11 +68,11 @@ struct DashboardRoutes: Sendable {
         let (parts, metadata) = try source.current()
         let ring: RingReport = try await cluster.ring(keyspace: nil, includesTokens: false)
         let requests: RequestStatistics = try await statistics.requests()
-        let work: [ShardWork] = try await carryOut { try await parts.engine.work() }
-        let running: [CompactionProgress] = try await carryOut { try await parts.engine.compactions() }
+        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
+        let running: [CompactionProgress] = try await withAdminFailure { try await parts.engine.compactions() }
         let backlog: [HintStore.Backlog] = await parts.hints.backlog()
         var operations: [JSONValue] = []
-        for operation in self.operations.known { operations.append(await operation.present().json) }
+        for operation in self.operations.known { operations.append(await operation.currentReport().json) }
         let keyspaces: [String] = metadata.schema.sortedKeyspaces.map(\.name).filter {
             !SystemKeyspaceNames.isSystem($0)
         }
@@ -90,7 +90,7 @@ struct DashboardRoutes: Sendable {
                 RequestKind.allCases.map { JSONValue.Member(name: $0.name, value: Self.json(requests[$0])) }),
             "compactions": .array(running.map { NodeStatistics.json($0) }),
             "pending_compactions": .integer(work.reduce(0) { $0 + $1.compactionQueueCount }),
-            "slowed_shards": .integer(work.count(where: \.areWritesSlowed)),
+            "slowed_shards": .integer(work.count(where: \.areWritesThrottled)),
             "hint_bytes": .integer(backlog.reduce(0) { $0 + $1.byteCount }), "operations": .array(operations),
             "changes": .array(try await membership.ringChanges()),
             "streams": .array(try await membership.streamReports()),
@@ -98,7 +98,7 @@ struct DashboardRoutes: Sendable {
             "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
             "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
             "views": .array(await parts.views.statuses().map(\.json)), "consumers": consumers,
-            "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await parts.gossip.gossips()),
+            "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await parts.gossip.isGossipRunning()),
         ])
     }
 
@@ -118,7 +118,7 @@ struct DashboardRoutes: Sendable {
         let requests: [SlowRequest] = slowRequests.all
         guard !requests.isEmpty else { return [] }
         var names: [UUID: String] = [:]
-        for table in StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema)) {
+        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
             names[table.id] = " of \(table.keyspace).\(table.name)"
         }
         return requests.map { request in
@@ -147,9 +147,9 @@ struct DashboardRoutes: Sendable {
         guard let measure = measures[order] else {
             throw .invalid("by must be one of \(measures.keys.sorted().joined(separator: ", ")), not \(order).")
         }
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
         let wanted: [UUID] = tables.map(\.id)
-        let figures = try await carryOut { try await parts.engine.figures(of: wanted, withPartitions: false) }
+        let figures = try await withAdminFailure { try await parts.engine.tableMetrics(of: wanted, withPartitions: false) }
         let sorted: [Int] = tables.indices.sorted { left, right in
             let (first, second): (Double, Double) = (
                 measure(figures.statistics[left], figures.meters[left]),
@@ -201,7 +201,7 @@ struct DashboardRoutes: Sendable {
         } catch {
             throw .invalid("The body is not a JSON object with a statement: \(error).")
         }
-        guard await parts.door.isOpen else {
+        guard await parts.clientListener.isOpen else {
             throw .unavailable("The node is not accepting clients (nodetool enablebinary).")
         }
         let statement: ConsoleStatement = try ConsoleStatement(input.text, level: input.level)
@@ -287,7 +287,7 @@ protocol DashboardParts: Sendable {
     var authenticator: Authenticator { get }
     var statements: [StatementService] { get }
     var sessions: [any ClientSessions] { get }
-    var door: any ClientListener { get }
+    var clientListener: any ClientListener { get }
 }
 
 extension Node.Parts: DashboardParts {}

@@ -39,7 +39,7 @@ struct AuditRoutes: AdminAuditing {
         let parts: any AuditParts = try source.current().parts
         await settings.changes.enter()
         defer { settings.changes.leave() }
-        var next: NodeConfiguration = settings.now
+        var next: NodeConfiguration = settings.current
         do throws(ConfigurationError) {
             for setting in Settings.audit { try next.set(setting.name, parts.configuration.text(of: setting)) }
             try change(&next)
@@ -48,20 +48,20 @@ struct AuditRoutes: AdminAuditing {
             throw .invalid(error.description)
         }
         let changed: NodeConfiguration = next
-        try await carryOut { try await parts.audit.take(changed) }
-        settings.take(changed)
+        try await withAdminFailure { try await parts.audit.configure(changed) }
+        settings.update(changed)
         return auditReport
     }
 
     private var auditReport: JSONValue {
         var members: [JSONValue.Member] = Settings.audit.map { setting in
-            let text: String = settings.now.text(of: setting)
+            let text: String = settings.current.text(of: setting)
             let isTruth: Bool = text == "true" || text == "false"
             return JSONValue.Member(
                 name: String(setting.name.dropFirst(Settings.auditPrefix.count)),
                 value: isTruth ? .boolean(text == "true") : .string(text))
         }
-        if let options = try? AuditOptions(settings.now) {
+        if let options = try? AuditOptions(settings.current) {
             members = members.map { member in
                 member.name == "audit_logs_dir" ? .init(name: member.name, value: .string(options.directory)) : member
             }
@@ -75,13 +75,13 @@ struct AuditRoutes: AdminAuditing {
         (try? source.current())?.parts.audit.audit?.noteChange(request, by: user, from: address)
     }
 
-    func hasRefused(_ user: String?, from address: SocketAddress?) {
+    func didRejectLogin(_ user: String?, from address: SocketAddress?) {
         (try? source.current())?.parts.audit.audit?.noteLogin(
             role: user ?? AuditEntry.anonymous, address: address, succeeded: false,
             reason: "The admin port username or password is incorrect.")
     }
 
-    func hasForbidden(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
+    func didForbid(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         (try? source.current())?.parts.audit.audit?.noteUnauthorizedAttempt(
             role: user, address: address, operation: request.path)
     }

@@ -13,16 +13,16 @@ import Views
 /// Changes last until the node stops. The configuration file is not modified.
 final class LiveSettings: Sendable {
     private let configuration: Mutex<NodeConfiguration>
-    /// Held on loop 0 from reading `now` until `take`, so that concurrent changes do not undo each other.
+    /// Held on loop 0 from reading `current` until `take`, so that concurrent changes do not undo each other.
     let changes: SerialGate = SerialGate()
 
     init(_ configuration: NodeConfiguration) {
         self.configuration = Mutex(configuration)
     }
 
-    var now: NodeConfiguration { configuration.withLock { $0 } }
+    var current: NodeConfiguration { configuration.withLock { $0 } }
 
-    func take(_ configuration: NodeConfiguration) {
+    func update(_ configuration: NodeConfiguration) {
         self.configuration.withLock { $0 = configuration }
     }
 
@@ -34,7 +34,7 @@ final class LiveSettings: Sendable {
         let timeouts: Effect = { configuration, parts in
             let timeouts: RequestTimeouts = configuration.execution.timeouts
             for shard in parts.group.executors.indices {
-                try await parts.group.run(on: shard) { $0.take(timeouts) }
+                try await parts.group.run(on: shard) { $0.configure(timeouts) }
             }
         }
         let streams: Effect = { configuration, parts in
@@ -42,8 +42,8 @@ final class LiveSettings: Sendable {
             await parts.streams.source.setThroughput(
                 bytesPerSecond: settings.bytesPerSecond, interDatacenter: settings.interDatacenterBytesPerSecond)
         }
-        let views: Effect = { configuration, parts in await parts.views.take(configuration.views) }
-        let audit: Effect = { configuration, parts in try await parts.audit.take(configuration) }
+        let views: Effect = { configuration, parts in await parts.views.configure(configuration.views) }
+        let audit: Effect = { configuration, parts in try await parts.audit.configure(configuration) }
         let others: [Setting: Effect] = [
             .readRequestTimeout: timeouts, .rangeRequestTimeout: timeouts, .writeRequestTimeout: timeouts,
             .counterWriteRequestTimeout: timeouts, .casContentionTimeout: timeouts,
@@ -56,17 +56,17 @@ final class LiveSettings: Sendable {
             },
             .viewBuildThroughput: views, .viewCheckThroughput: views,
             .sstableVerifyWindow: { configuration, parts in
-                try await parts.engine.setPatrol(windowSeconds: configuration.storage.verifyWindowSeconds)
+                try await parts.engine.configureScrubber(windowSeconds: configuration.storage.verifyWindowSeconds)
             },
             .continuousRepair: { configuration, parts in
                 guard let running = parts.repair.current else {
                     throw AdminFailure.unavailable("The node is starting.")
                 }
                 running.continuous.setEnabled(configuration[.continuousRepair])
-                await parts.views.take(configuration.views)
+                await parts.views.configure(configuration.views)
             },
             .snapshotLinksPerSecond: { configuration, parts in
-                parts.engine.setSnapshotPace(linksPerSecond: configuration[.snapshotLinksPerSecond])
+                parts.engine.setSnapshotThrottle(linksPerSecond: configuration[.snapshotLinksPerSecond])
             },
             .incrementalBackups: { configuration, parts in
                 try await parts.engine.setBackups(configuration[.incrementalBackups])

@@ -78,7 +78,7 @@ struct NetworkRoutes: Sendable {
         _ change: @escaping @Sendable (inout AccessRules) throws(AdminFailure) -> Void
     ) async throws(AdminFailure) {
         let metadata: MetadataLog = try source.current().parts.metadata
-        _ = try await carryOut {
+        _ = try await withAdminFailure {
             try await metadata.change(timeout: .seconds(10), provesNoChange: true) { before in
                 try RoleChanges.checkFormats(of: before)
                 var after: ClusterMetadata = before

@@ -26,7 +26,7 @@ struct SettingRoutes: Sendable {
             .get("/settings") { (request) throws(AdminFailure) in
                 let names: [String] = request.parameters("name")
                 for name in names where Settings.named(name) == nil {
-                    throw .invalid("There is no setting \(name).\(Settings.question(on: name))")
+                    throw .invalid("There is no setting \(name).\(Settings.suggestion(on: name))")
                 }
                 let chosen: [Setting] = Settings.all.filter { names.isEmpty || names.contains($0.name) }
                 return .record(["settings": .array(chosen.map { self.json($0) })])
@@ -42,9 +42,9 @@ struct SettingRoutes: Sendable {
             .get("/logging") { (_) throws(AdminFailure) in
                 let levels: LogLevels = self.logs.current.levels
                 var members: [JSONValue.Member] = [
-                    JSONValue.Member(name: "root", value: .string(levels.usual.rawValue))
+                    JSONValue.Member(name: "root", value: .string(levels.defaultLevel.rawValue))
                 ]
-                for part in LogLevels.parts {
+                for part in LogLevels.components {
                     members.append(JSONValue.Member(name: part, value: .string(levels.level(of: part).rawValue)))
                 }
                 return .record(["levels": .object(members)])
@@ -52,7 +52,7 @@ struct SettingRoutes: Sendable {
             .change("/logging") { (request) throws(AdminFailure) in try self.setLogLevel(request) },
             .get("/datapaths") { (_) throws(AdminFailure) in self.dataPaths() },
             .get("/seeds") { (_) throws(AdminFailure) in
-                let seeds: [String] = self.settings.now[.seeds].split(separator: ",").map {
+                let seeds: [String] = self.settings.current[.seeds].split(separator: ",").map {
                     String($0.filter { $0 != " " })
                 }
                 return .record(["seeds": .texts(seeds)])
@@ -72,22 +72,22 @@ struct SettingRoutes: Sendable {
 
     private func json(_ setting: Setting) -> JSONValue {
         .record([
-            "name": .string(setting.name), "value": .string(settings.now.shown[setting.name] ?? ""),
-            "default": .string(setting.standard), "meaning": .string(setting.meaning),
+            "name": .string(setting.name), "value": .string(settings.current.shown[setting.name] ?? ""),
+            "default": .string(setting.defaultValue), "meaning": .string(setting.meaning),
             "changeable": .boolean(LiveSettings.effects[setting] != nil),
         ])
     }
 
     /// An empty value counts as missing, except that it clears the list of a guardrail.
     private static func value(for name: String, _ request: HTTPRequest) -> String? {
-        guard Settings.guardrailsTakingSeveral.contains(name) else { return request.parameters("value").last }
+        guard Settings.guardrailListSettings.contains(name) else { return request.parameters("value").last }
         return request.query.last { $0.name == "value" }?.value
     }
 
     /// Changes a setting until the node restarts, and returns its report.
     func change(_ name: String, _ value: String) async throws(AdminFailure) -> JSONValue {
         guard let setting = Settings.named(name) else {
-            throw .invalid("There is no setting \(name).\(Settings.question(on: name))")
+            throw .invalid("There is no setting \(name).\(Settings.suggestion(on: name))")
         }
         guard let effect = LiveSettings.effects[setting] else {
             throw .invalid(
@@ -122,17 +122,17 @@ struct SettingRoutes: Sendable {
         let parts: Node.Parts = try source.current().parts
         await settings.changes.enter()
         defer { settings.changes.leave() }
-        var next: NodeConfiguration = settings.now
+        var next: NodeConfiguration = settings.current
         do throws(ConfigurationError) {
             for change in changes { try next.set(change.name, change.value) }
             _ = try next.guardrails()
         } catch {
             throw .invalid(error.description)
         }
-        let before: NodeConfiguration = settings.now
+        let before: NodeConfiguration = settings.current
         let changed: NodeConfiguration = next
-        try await carryOut { try await effect(changed, parts) }
-        settings.take(changed)
+        try await withAdminFailure { try await effect(changed, parts) }
+        settings.update(changed)
         for change in changes {
             let previous: String = Settings.named(change.name).map(before.text(of:)) ?? ""
             parts.log.notice(
@@ -151,15 +151,15 @@ struct SettingRoutes: Sendable {
         }
         let part: String = request.parameter("part") ?? "root"
         if part == "root" || part == "ROOT" { return logs.current.setLevel(known, of: nil) }
-        guard LogLevels.parts.contains(part) else {
+        guard LogLevels.components.contains(part) else {
             throw .invalid(
-                "There is no component \(part): use one of root, \(LogLevels.parts.joined(separator: ", ")).")
+                "There is no component \(part): use one of root, \(LogLevels.components.joined(separator: ", ")).")
         }
         logs.current.setLevel(known, of: part)
     }
 
     private func dataPaths() -> JSONValue {
-        let configuration: NodeConfiguration = settings.now
+        let configuration: NodeConfiguration = settings.current
         return .record([
             "data": .string(configuration.dataDirectory),
             "commitlog": .string(configuration.storage.commitLogDirectory),

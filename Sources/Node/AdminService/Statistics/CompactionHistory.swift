@@ -41,7 +41,7 @@ enum CompactionHistory {
                     withUnsafeBytes(of: Int64(count).bigEndian) { Array($0) }
                 ))
         }
-        let properties = [(key: Array("compaction_type".utf8), value: Array(record.kind.word.utf8))]
+        let properties = [(key: Array("compaction_type".utf8), value: Array(record.kind.displayName.utf8))]
         let statement = try executor.parse(insertion, keyspace: nil)
         _ = try await executor.execute(
             statement,
@@ -58,7 +58,7 @@ extension NodeStatistics {
     /// The compactions of the last week, newest first.
     func compactionHistory() async throws(AdminFailure) -> [JSONValue] {
         let group: ShardGroup = try source.current().parts.group
-        let rows: [[String]] = try await carryOut {
+        let rows: [[String]] = try await withAdminFailure {
             try await group.run(on: 0) { executor in
                 let statement = try executor.parse(CompactionHistory.selection, keyspace: nil)
                 let result = try await executor.execute(statement, [], RequestContext())

@@ -8,13 +8,13 @@ import Query
 
 extension Node.Parts {
     /// Returns the internode traffic, excluding the messages that the node sends to itself as a replica.
-    func trafficWithOthers() async -> [PeerTraffic] {
+    func peerTraffic() async -> [PeerTraffic] {
         await messages.service.traffic().filter { $0.node != NodeID(local.hostID) }
     }
 
     /// Returns the number of reads that found a mismatch, and the number that then had to write to a replica.
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int) {
-        try await carryOut {
+        try await withAdminFailure {
             var sum: (attempted: Int, repaired: Int) = (0, 0)
             for shard in group.executors.indices {
                 let counts = try await group.run(on: shard) { $0.coordination.reads.repairCounts }

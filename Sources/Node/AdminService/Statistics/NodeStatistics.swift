@@ -44,7 +44,7 @@ struct NodeStatistics: Sendable {
     /// Returns the request statistics summed over all shards.
     func requests(byTable: Bool = false) async throws(AdminFailure) -> RequestStatistics {
         let group: ShardGroup = try source.current().parts.group
-        return try await carryOut {
+        return try await withAdminFailure {
             var sum = RequestStatistics()
             for shard in group.executors.indices {
                 sum.add(try await group.run(on: shard) { byTable ? $0.requests : $0.requests.withoutTables })
@@ -82,17 +82,17 @@ struct NodeStatistics: Sendable {
         var completed = 0
         /// The tasks blocked by overload: currently, and since startup.
         var blocked = 0
-        var blockedEver = 0
+        var allTimeBlocked = 0
         /// The maximum number of active tasks; 0 if unlimited.
         var limit = 0
     }
 
     func stages() async throws(AdminFailure) -> [Stage] {
         let (parts, metadata) = try source.current()
-        let ids: [UUID] = StoredTables.all(in: LiveSchema.whole(metadata.schema)).map(\.id)
-        let (tables, work): ([TableStatistics], [ShardWork]) = try await carryOut {
+        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)).map(\.id)
+        let (tables, work): ([TableStatistics], [ShardWork]) = try await withAdminFailure {
             (
-                try await parts.engine.figures(of: ids, withPartitions: false).statistics,
+                try await parts.engine.tableMetrics(of: ids, withPartitions: false).statistics,
                 try await parts.engine.work()
             )
         }
@@ -132,7 +132,7 @@ struct NodeStatistics: Sendable {
             .record([
                 "name": .string(stage.name), "active": .integer(stage.active), "pending": .integer(stage.pending),
                 "completed": .integer(stage.completed), "blocked": .integer(stage.blocked),
-                "all_time_blocked": .integer(stage.blockedEver),
+                "all_time_blocked": .integer(stage.allTimeBlocked),
             ])
         }
         return .record(["thread_pools": .array(stages), "dropped_messages": .array(try await droppedMessages())])
@@ -140,7 +140,7 @@ struct NodeStatistics: Sendable {
 
     /// Messages that were not delivered or not read in time, by lane.
     private func droppedMessages() async throws(AdminFailure) -> [JSONValue] {
-        let traffic: [PeerTraffic] = try await source.current().parts.trafficWithOthers()
+        let traffic: [PeerTraffic] = try await source.current().parts.peerTraffic()
         return Lane.allCases.map { lane in
             var sum = PeerTraffic(node: .none, lane: lane)
             for peer in traffic where peer.lane == lane { sum.add(peer) }
@@ -158,11 +158,11 @@ struct NodeStatistics: Sendable {
 
     private func compactions() async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
         let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
-        let running: [CompactionProgress] = try await carryOut { try await parts.engine.compactions() }
-        let work: [ShardWork] = try await carryOut { try await parts.engine.work() }
-        let throughput: Int = settings.now[.compactionThroughput]
+        let running: [CompactionProgress] = try await withAdminFailure { try await parts.engine.compactions() }
+        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
+        let throughput: Int = settings.current[.compactionThroughput]
         let pending: [JSONValue] = figures.filter { $0.pendingCompactionCount > 0 }.map { figures in
             .record([
                 "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),
@@ -173,18 +173,18 @@ struct NodeStatistics: Sendable {
             ])
         }
         let postponed: [JSONValue] = figures.compactMap { figures in
-            guard let reason = figures.statistics.postponed else { return nil }
+            guard let reason = figures.statistics.compactionFailure else { return nil }
             return .record([
                 "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),
-                "reason": .string(StorageFailure.words(reason)),
+                "reason": .string(StorageFailure.message(reason)),
             ])
         }
         let left: Int = running.reduce(0) { $0 + $1.totalByteCount - $1.doneByteCount }
         return .record([
-            "concurrent_compactors": .integer(parts.host.loops.count * CompactionScheduler.mergerLimit),
+            "concurrent_compactors": .integer(parts.host.loops.count * CompactionScheduler.concurrencyLimit),
             "pending_tasks": .integer(figures.reduce(0) { $0 + $1.pendingCompactionCount }),
             "pending_by_table": .array(pending), "postponed": .array(postponed),
-            "slowed_shards": .integer(work.count(where: \.areWritesSlowed)),
+            "slowed_shards": .integer(work.count(where: \.areWritesThrottled)),
             "pending_files": .integer(work.reduce(0) { $0 + $1.compactionBacklog.fileCount }),
             "pending_bytes": .integer(work.reduce(0) { $0 + $1.compactionBacklog.byteCount }),
             "compactions_completed": .integer(figures.reduce(0) { $0 + $1.statistics.compactionCount }),
@@ -197,7 +197,7 @@ struct NodeStatistics: Sendable {
 
     static func json(_ running: CompactionProgress) -> JSONValue {
         .record([
-            "id": .string(running.id.description), "compaction_type": .string(running.kind.word),
+            "id": .string(running.id.description), "compaction_type": .string(running.kind.displayName),
             "keyspace": .string(running.keyspace), "table": .string(running.table),
             "completed": .integer(running.doneByteCount), "total": .integer(running.totalByteCount),
             "unit": .string("bytes"), "sstables": .integer(running.inputCount), "shard": .integer(running.shard),
@@ -249,7 +249,7 @@ protocol StatisticsParts: Sendable {
     var delivery: HintDelivery { get }
     var group: ShardGroup { get }
     var sessions: [any ClientSessions] { get }
-    func trafficWithOthers() async -> [PeerTraffic]
+    func peerTraffic() async -> [PeerTraffic]
     func clientHistory() async -> ClientHistory
 }
 

@@ -50,14 +50,14 @@ final class TableRoutes: Sendable {
 
     func figures(of tables: [TableDefinition]) async throws(AdminFailure) -> [TableFigures] {
         let engine: StorageEngine = try source.current().parts.engine
-        let snapshots: [Snapshot] = try await carryOut { try await engine.snapshots() }
+        let snapshots: [Snapshot] = try await withAdminFailure { try await engine.snapshots() }
         var snapshotBytes: [UUID: Int] = [:]
-        for snapshot in snapshots { snapshotBytes[snapshot.tableID, default: 0] += snapshot.ownByteCount }
+        for snapshot in snapshots { snapshotBytes[snapshot.tableID, default: 0] += snapshot.exclusiveByteCount }
         let snapshotByteCounts: [UUID: Int] = snapshotBytes
-        return try await carryOut {
+        return try await withAdminFailure {
             let pending: [UUID: Int] = try await engine.pendingCompactions()
             let wanted: [UUID] = tables.map(\.id)
-            let all = try await engine.figures(of: wanted)
+            let all = try await engine.tableMetrics(of: wanted)
             return zip(tables, zip(all.statistics, all.meters)).map { table, figures in
                 TableFigures(
                     table: table, statistics: figures.0, meters: figures.1,
@@ -71,7 +71,7 @@ final class TableRoutes: Sendable {
     private func tableStatistics(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let names: [String] = request.parameters("name")
         let ignores: Bool = request.flag("ignore")
-        var tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema))
+        var tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         let count: Int = tables.count
         for name in names {
             guard tables.contains(where: { $0.keyspace == name || "\($0.keyspace).\($0.name)" == name }) else {
@@ -102,7 +102,7 @@ final class TableRoutes: Sendable {
     /// Adds the figures that do not come from storage: speculative retries and repair coverage.
     private func withCoordination(_ figures: [TableFigures]) async throws(AdminFailure) -> [TableFigures] {
         let group: ShardGroup = try source.current().parts.group
-        let counts: [UUID: Int] = try await carryOut {
+        let counts: [UUID: Int] = try await withAdminFailure {
             var sums: [UUID: Int] = [:]
             for shard in group.executors.indices {
                 let (pages, rows) = try await group.run(on: shard) { executor in
@@ -178,7 +178,7 @@ final class TableRoutes: Sendable {
         defer { isSampling.store(false, ordering: .releasing) }
         let chosen: Set<UUID> = Set(tables.map(\.id))
         let time: any TimeSource = self.time
-        let counts: [PartitionSampler.Counts] = try await carryOut {
+        let counts: [PartitionSampler.Counts] = try await withAdminFailure {
             try await engine.beginSampling(tables: chosen, capacity: capacity)
             try? await time.sleep(for: .milliseconds(duration))
             return try await engine.endSampling()
@@ -211,8 +211,8 @@ final class TableRoutes: Sendable {
 
     private func rangeKeySample() async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
-        let ids: [UUID] = StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema)).map(\.id)
-        let tokens: [Int64] = try await carryOut { try await engine.edgeTokens(of: ids) }
+        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)).map(\.id)
+        let tokens: [Int64] = try await withAdminFailure { try await engine.boundaryTokens(of: ids) }
         return .record(["tokens": .texts(tokens.map { String($0) })])
     }
 
@@ -221,7 +221,7 @@ final class TableRoutes: Sendable {
     /// Returns the token ranges of a keyspace, each with its replicas.
     private func describeRing(_ request: HTTPRequest) throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
-        let schema: Schema = LiveSchema.whole(metadata.schema)
+        let schema: Schema = LiveSchema.withLocalKeyspaces(metadata.schema)
         guard let name = request.parameter("keyspace") else { throw .invalid("The parameter keyspace is required.") }
         guard let keyspace = schema.keyspace(name), !keyspace.isVirtual else {
             throw .invalid("The keyspace \(name) does not exist.")

@@ -19,12 +19,12 @@ struct ClusterStatus: ClusterReporting {
         let (parts, metadata) = try source.current()
         let topology = Topology(metadata, local: NodeID(parts.local.hostID))
         let ownership: Ownership = try Ownership(
-            of: keyspace, in: LiveSchema.whole(metadata.schema), shared: metadata.schema, topology)
+            of: keyspace, in: LiveSchema.withLocalKeyspaces(metadata.schema), shared: metadata.schema, topology)
         var loads: [NodeID: Int] = [:]
-        var conditions: [NodeID: NodeCondition] = [:]
+        var conditions: [NodeID: NodeHealth] = [:]
         for endpoint in await parts.gossip.endpoints() {
             if parts.gossip.liveness.isAlive(endpoint.id) {
-                conditions[endpoint.id] = endpoint[.condition].map { NodeCondition($0) }
+                conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
             }
             loads[endpoint.id] = endpoint[.load].flatMap { Double($0) }.flatMap { Int(exactly: $0.rounded()) }
         }
@@ -37,13 +37,13 @@ struct ClusterStatus: ClusterReporting {
                 state: RingState(member.state), loadByteCount: loads[member.id], tokenCount: member.tokens.count,
                 owned: ownership.shares.map { $0[member.id] ?? 0 }, releaseVersion: member.releaseVersion,
                 tokens: includesTokens || member.tokens.count == 1 ? member.tokens.map(\.value) : [],
-                condition: conditions[member.id].flatMap { $0.isWell ? nil : $0.description })
+                condition: conditions[member.id].flatMap { $0.isHealthy ? nil : $0.description })
         }
         let hasLeft: Bool = metadata.member(NodeID(parts.local.hostID))?.state == .left
         return RingReport(
             keyspace: keyspace, isOwnershipEffective: ownership.shares != nil,
             note: hasLeft ? "This node has left the ring" : ownership.note, nodes: nodes,
-            openDoors: parts.openDoors.sentences)
+            openDoors: parts.unprotectedPorts.messages)
     }
 
     func cluster() async throws(AdminFailure) -> ClusterReport {
@@ -77,7 +77,7 @@ struct ClusterStatus: ClusterReporting {
                     downCount: members.count { $0.datacenter == name && !live.contains($0) })
             },
             releaseVersions: ClusterStatus.holders(releases),
-            keyspaces: LiveSchema.whole(metadata.schema).sortedKeyspaces.filter { !$0.isVirtual }.map { keyspace in
+            keyspaces: LiveSchema.withLocalKeyspaces(metadata.schema).sortedKeyspaces.filter { !$0.isVirtual }.map { keyspace in
                 ClusterReport.Keyspace(
                     name: keyspace.name, replicationClass: Ownership.className(keyspace),
                     options: keyspace.replication.filter { $0.key != "class" }
@@ -87,7 +87,7 @@ struct ClusterStatus: ClusterReporting {
 
     func upgrade() async throws(AdminFailure) -> UpgradeReport {
         let (parts, metadata) = try source.current()
-        let standing: UpgradeStanding = await parts.standing(metadata)
+        let standing: UpgradeStatus = await parts.upgradeStatus(metadata)
         let waitingFor: [NodeID] = standing.waitingFor.map(\.member.id)
         return UpgradeReport(
             written: Int(standing.written.rawValue), newest: Int(standing.newest.rawValue),
@@ -133,7 +133,7 @@ struct ClusterStatus: ClusterReporting {
 
     func failureDetector() async throws(AdminFailure) -> DetectorReport {
         let (parts, metadata) = try source.current()
-        let health: [PeerWatch.Health] = await parts.gossip.health()
+        let health: [FailureDetector.Health] = await parts.gossip.health()
         return DetectorReport(
             nodes: health.compactMap { peer in
                 guard let member = metadata.member(peer.id) else { return nil }
@@ -145,7 +145,7 @@ struct ClusterStatus: ClusterReporting {
 
     func replicas(keyspace: String, table: String, key: String) async throws(AdminFailure) -> ReplicasReport {
         let (parts, metadata) = try source.current()
-        guard let definition = LiveSchema.whole(metadata.schema).keyspace(keyspace) else {
+        guard let definition = LiveSchema.withLocalKeyspaces(metadata.schema).keyspace(keyspace) else {
             throw .invalid("The keyspace \(keyspace) does not exist.")
         }
         guard let columns = definition.tables[table]?.partitionKey else {
@@ -218,9 +218,9 @@ protocol ClusterParts: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
-    var openDoors: OpenDoors { get }
+    var unprotectedPorts: UnprotectedPorts { get }
     var upgradeDelay: Duration { get }
-    func standing(_ metadata: ClusterMetadata) async -> UpgradeStanding
+    func upgradeStatus(_ metadata: ClusterMetadata) async -> UpgradeStatus
 }
 
 extension Node.Parts: ClusterParts {}

@@ -36,8 +36,8 @@ struct NodeStatus: NodeReporting {
                 return Readiness(isReady: false, reason: "The node is \(draining.rawValue).")
             }
             if let wait = parts.staleRowsWait { return Readiness(isReady: false, reason: wait) }
-            let condition: NodeCondition = parts.condition.current
-            guard await parts.door.isOpen else {
+            let condition: NodeHealth = parts.condition.current
+            guard await parts.clientListener.isOpen else {
                 let state: MemberState? = metadata.member(NodeID(parts.local.hostID))?.state
                 if state == .left { return Readiness(isReady: false, reason: "The node has left the ring.") }
                 let advice: String =
@@ -50,7 +50,7 @@ struct NodeStatus: NodeReporting {
             }
             // A node serves even without a metadata majority, and must not keep the next node from being started.
             return Readiness(
-                isReady: condition.isServing, reason: condition.isWell ? nil : "The node \(condition).")
+                isReady: condition.isServing, reason: condition.isHealthy ? nil : "The node \(condition).")
         } catch {
             return Readiness(isReady: false, reason: error.reason)
         }
@@ -67,9 +67,9 @@ struct NodeStatus: NodeReporting {
         let internode: SocketAddress = own?.internode ?? parts.messages.service.address ?? .loopback(port: 0)
         return NodeReport(
             id: parts.local.hostID.description, clusterName: metadata.clusterName,
-            endpoint: Endpoint(internode), native: Endpoint(own?.native ?? parts.door.address),
+            endpoint: Endpoint(internode), native: Endpoint(own?.native ?? parts.clientListener.address),
             datacenter: parts.local.dataCenter, rack: parts.local.rack, state: RingState(own?.state ?? .joining),
-            isGossiping: await parts.gossip.gossips(), isServingClients: await parts.door.isOpen,
+            isGossiping: await parts.gossip.isGossipRunning(), isServingClients: await parts.clientListener.isOpen,
             loadByteCount: await NodeLoad.byteCount(of: parts.engine, metadata.schema),
             generation: Int(parts.local.generation),
             uptimeSeconds: Int(uptime.nanoseconds / 1_000_000_000),
@@ -77,14 +77,14 @@ struct NodeStatus: NodeReporting {
             shardCount: parts.host.loops.count, epoch: Int(clamping: metadata.epoch),
             releaseVersion: ServerVersions.release, tokens: (own?.tokens ?? []).map(\.value),
             cache: try await cacheFigures(parts), percentRepaired: coverage.repairedPercent(),
-            condition: parts.condition.current.isWell ? nil : parts.condition.current.description,
-            certificates: certificates.ends.map { end in
+            condition: parts.condition.current.isHealthy ? nil : parts.condition.current.description,
+            certificates: certificates.expiries.map { end in
                 NodeReport.Certificate(port: end.port.rawValue, endDate: CivilDate.text(ofSeconds: end.seconds))
             })
     }
 
     private func cacheFigures(_ parts: any StatusParts) async throws(AdminFailure) -> NodeReport.Cache {
-        let work: [ShardWork] = try await carryOut { try await parts.engine.work() }
+        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         return NodeReport.Cache(
             entryCount: sum(\.cacheEntryCount), byteCount: sum(\.cacheByteCount), byteLimit: sum(\.cacheByteLimit),
@@ -98,7 +98,7 @@ struct NodeStatus: NodeReporting {
                 pools: [], peers: [])
         }
         let (parts, metadata) = try source.current()
-        let traffic: [PeerTraffic] = await parts.trafficWithOthers()
+        let traffic: [PeerTraffic] = await parts.peerTraffic()
         let lanes: [(Lane, String)] = [
             (.bulk, "Large messages"), (.data, "Small messages"), (.control, "Gossip messages"),
         ]
@@ -171,10 +171,10 @@ protocol StatusParts: Sendable {
     var messages: NodeMessages { get }
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
-    var condition: ConditionKeeper { get }
-    var door: any ClientListener { get }
+    var condition: HealthReporter { get }
+    var clientListener: any ClientListener { get }
     var staleRowsWait: String? { get }
-    func trafficWithOthers() async -> [PeerTraffic]
+    func peerTraffic() async -> [PeerTraffic]
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int)
 }
 

@@ -13,16 +13,16 @@ package enum StopAdvice: Equatable, Sendable {
 }
 
 /// Computes `StopAdvice` from replica placement and node liveness. A pure value.
-struct StopQuestion {
+struct StopSafetyCheck {
     /// A keyspace and its replicas.
-    struct Holding {
+    struct KeyspaceReplicas {
         let keyspace: String
         let placement: Placement
         let counts: ReplicaCounts
     }
 
     let node: NodeID
-    let holdings: [Holding]
+    let holdings: [KeyspaceReplicas]
     /// The metadata voters, which agree on schema and ring changes.
     let voters: [NodeID]
     /// The datacenter of a node; nil if the node is unknown.
@@ -48,7 +48,7 @@ struct StopQuestion {
         return wait ?? votersAdvice
     }
 
-    private func advice(_ holding: Holding, _ set: ReplicaSet) -> StopAdvice {
+    private func advice(_ holding: KeyspaceReplicas, _ set: ReplicaSet) -> StopAdvice {
         guard set.pending.isEmpty, set.transition == nil else {
             return .notNow(
                 "The keyspace \(holding.keyspace) is being streamed between nodes; nodetool ringchanges shows the progress."
@@ -58,7 +58,7 @@ struct StopQuestion {
         let own: String? = datacenter(node)
         let quorum: Int = holding.counts.required(.quorum, nodeCount: set.natural.count)
         let whole: StopAdvice = advice(holding.keyspace, "QUORUM", others, quorum)
-        guard whole == .yes, holding.counts.knowsDatacenters else { return whole }
+        guard whole == .yes, holding.counts.isDatacenterAware else { return whole }
         let local: Int = holding.counts.required(.localQuorum)
         return advice(holding.keyspace, "LOCAL_QUORUM", others.filter { datacenter($0) == own }, local)
     }

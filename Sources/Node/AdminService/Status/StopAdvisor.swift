@@ -43,9 +43,9 @@ final class StopAdvisor: StopAdvising {
 
     private func adviceNow() async throws(AdminFailure) -> StopAdvice {
         let (parts, metadata) = try source.current()
-        var conditions: [NodeID: NodeCondition] = [:]
+        var conditions: [NodeID: NodeHealth] = [:]
         for endpoint in await parts.gossip.endpoints() {
-            conditions[endpoint.id] = endpoint[.condition].map { NodeCondition($0) }
+            conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
         }
         let believed: StopAdvice = advice(parts, metadata, conditions, silent: [])
         guard believed == .yes else { return believed }
@@ -60,7 +60,7 @@ final class StopAdvisor: StopAdvising {
     }
 
     private func advice(
-        _ parts: any StopParts, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeCondition], silent: Set<NodeID>
+        _ parts: any StopParts, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeHealth], silent: Set<NodeID>
     ) -> StopAdvice {
         let local = NodeID(parts.local.hostID)
         // Stopping a node that is drained or owns no tokens does not affect availability.
@@ -70,7 +70,7 @@ final class StopAdvisor: StopAdvising {
             !SystemKeyspaceNames.isSystem($0.name)
         }
         let liveness: Liveness = parts.gossip.liveness
-        return StopQuestion(
+        return StopSafetyCheck(
             node: local,
             holdings: keyspaces.compactMap { keyspace in
                 guard
@@ -78,7 +78,7 @@ final class StopAdvisor: StopAdvising {
                         forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local
                 else { return nil }
                 let counts = ReplicaCounts(placement.strategy, localDatacenter: parts.local.dataCenter)
-                return StopQuestion.Holding(keyspace: keyspace.name, placement: placement, counts: counts)
+                return StopSafetyCheck.KeyspaceReplicas(keyspace: keyspace.name, placement: placement, counts: counts)
             },
             voters: metadata.voters, datacenter: { topology.member($0)?.datacenter },
             isUsable: { liveness.takesWrites($0) && !silent.contains($0) },

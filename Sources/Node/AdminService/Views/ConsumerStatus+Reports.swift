@@ -29,8 +29,8 @@ extension ConsumerStatus {
         ])
     }
 
-    var row: LiveViews.Row {
-        var row: LiveViews.Row = [
+    var row: NodeStateTables.Row {
+        var row: NodeStateTables.Row = [
             "keyspace_name": .text(keyspace), "table_name": .text(table), "consumer": .text(name),
             "state": .text(state.rawValue),
         ]

@@ -12,10 +12,10 @@ import Query
 
 /// The `system_views` tables about peers and work in progress.
 extension SystemViewRows {
-    func gossipRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    func gossipRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         try await cluster.gossip().nodes.compactMap { node in
             guard let address = InetAddress(text: node.endpoint.address) else { return nil }
-            var row: LiveViews.Row = [
+            var row: NodeStateTables.Row = [
                 "address": .inet(address), "port": .int(node.endpoint.port), "hostname": .text(node.endpoint.address),
                 "generation": .int(node.generation), "heartbeat": .int(node.heartbeat),
             ]
@@ -29,15 +29,15 @@ extension SystemViewRows {
         }
     }
 
-    func inboundRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    func inboundRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         var sums: [NodeID: TrafficCounts] = [:]
-        for peer in await parts.trafficWithOthers() { sums[peer.node, default: TrafficCounts()].add(peer.counts) }
+        for peer in await parts.peerTraffic() { sums[peer.node, default: TrafficCounts()].add(peer.counts) }
         return metadata.members.compactMap { member in
             guard let counts = sums[member.id], let address = InetAddress(bytes: member.internode.host) else {
                 return nil
             }
-            func big(_ value: UInt64) -> ViewValue { .bigint(Int(clamping: value)) }
+            func big(_ value: UInt64) -> VirtualTableValue { .bigint(Int(clamping: value)) }
             let dropped: UInt64 = counts.expiredIncoming &+ counts.overloadedIncoming &+ counts.malformed
             return [
                 "address": .inet(address), "port": .int(Int(member.internode.port)), "dc": .text(member.datacenter),
@@ -51,9 +51,9 @@ extension SystemViewRows {
     }
 
     /// Lists the requests in progress: those on the general path, and single-row reads that wait for other replicas.
-    func queryRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    func queryRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let parts: any SystemViewParts = try source.current().parts
-        var rows: [LiveViews.Row] = []
+        var rows: [NodeStateTables.Row] = []
         for (shard, service) in parts.statements.enumerated() {
             let general: [RequestInProgress] = await parts.host.loops[shard].value { service.requestsInProgress }
             rows += general.map { request in
@@ -78,7 +78,7 @@ extension SystemViewRows {
         of shard: Int, _ parts: any SystemViewParts
     ) async throws(AdminFailure) -> [(microseconds: Int, text: String)] {
         let now: UInt64 = time.monotonicNanoseconds
-        return try await carryOut {
+        return try await withAdminFailure {
             try await parts.group.run(on: shard) { executor in
                 executor.coordination.rowReads.waiting.map { read in
                     let id: StatementID? = SystemViewRows.statement(of: read.request)
@@ -106,7 +106,7 @@ extension SystemViewRows {
         return StatementID(id.span.bytes)
     }
 
-    func logRows() -> [LiveViews.Row] {
+    func logRows() -> [NodeStateTables.Row] {
         var last: Int64 = .min
         var order = 0
         return logs.current.recent.all.map { event in
@@ -123,7 +123,7 @@ extension SystemViewRows {
 
     // MARK: Streaming
 
-    func streamRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    func streamRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         let all: [StreamProgress] = parts.streams.receiver.progress() + (await parts.streams.source.progress())
         var byOperation: [UUID: [StreamProgress]] = [:]
@@ -133,10 +133,10 @@ extension SystemViewRows {
 
     private static func row(
         _ id: UUID, _ streams: [StreamProgress], _ metadata: ClusterMetadata, now: Int64
-    ) -> LiveViews.Row {
+    ) -> NodeStateTables.Row {
         let isDone: Bool = streams.allSatisfy(\.isDone)
         let failure: String? = streams.compactMap(\.failure).first
-        func sum(_ isIncoming: Bool, _ value: (StreamProgress) -> Int) -> ViewValue {
+        func sum(_ isIncoming: Bool, _ value: (StreamProgress) -> Int) -> VirtualTableValue {
             .bigint(streams.filter { $0.isIncoming == isIncoming }.reduce(0) { $0 + value($1) })
         }
         let total: Int = streams.reduce(0) { $0 + max($1.byteTotal, $1.byteCount) }
@@ -144,7 +144,7 @@ extension SystemViewRows {
         let status: String = failure != nil ? "failure" : isDone ? "success" : "start"
         let peers: Set<String> = Set(
             streams.map { metadata.member($0.peer)?.internode.description ?? $0.peer.description })
-        var row: LiveViews.Row = [
+        var row: NodeStateTables.Row = [
             "id": .uuid(id), "follower": .boolean(!streams.contains(where: \.isIncoming)),
             "operation": .text(streams.first?.title ?? ""), "peers": .texts(peers.sorted()), "status": .text(status),
             // The total is only an estimate until the stream finishes.

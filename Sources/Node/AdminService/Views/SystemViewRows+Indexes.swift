@@ -8,23 +8,23 @@ import Storage
 /// The `system_views` tables about indexes.
 extension SystemViewRows {
     /// - Parameter all: whether to include indexes that are not storage-attached, and to report sizes.
-    func indexRows(all: Bool) async throws(AdminFailure) -> [LiveViews.Row] {
+    func indexRows(all: Bool) async throws(AdminFailure) -> [NodeStateTables.Row] {
         let engine: StorageEngine = try source.current().parts.engine
-        var rows: [LiveViews.Row] = []
-        for table in StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema)) {
+        var rows: [NodeStateTables.Row] = []
+        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
             let indexes: [ColumnIndex] = table.indexes
             if indexes.isEmpty || table.isChangeLog { continue }
-            let states: [String: IndexState] = try await carryOut { try await engine.indexStates(table: table.id) }
+            let states: [String: IndexState] = try await withAdminFailure { try await engine.indexStates(table: table.id) }
             for found in indexes where all || found.index.family == .attached {
                 let state: IndexState = states[found.index.name] ?? IndexState()
                 let type: CQLType = found.column.type
-                var row: LiveViews.Row = [
+                var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "index_name": .text(found.index.name),
                     "table_name": .text(table.name), "column_name": .text(found.column.name),
                     "is_building": .boolean(state.missingFileCount > 0),
                 ]
                 if all {
-                    row["kind"] = .text(found.index.family.word)
+                    row["kind"] = .text(found.index.family.displayName)
                     row["entry_count"] = .bigint(state.entryCount)
                     row["files"] = .int(state.fileCount)
                     row["size_bytes"] = .bigint(state.byteCount)
@@ -47,7 +47,7 @@ extension SystemViewRows {
 }
 
 extension IndexDefinition.Family {
-    fileprivate var word: String {
+    fileprivate var displayName: String {
         switch self {
         case .plain: "plain"
         case .attached: "storage-attached"

@@ -11,22 +11,22 @@ import Storage
 /// Reports where tombstones are, and why they have not been purged (docs/operating/repair.md).
 extension SystemViewRows {
     /// The rows of `system_views.tombstones`: one for each SSTable that has any.
-    func tombstoneRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    func tombstoneRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         let now: Int64 = parts.host.time.wallSeconds
         let repair: NodeRepair = parts.repair
         let ranges: [RangeStatus] = repair.current?.continuous.status() ?? []
-        var rows: [LiveViews.Row] = []
-        for table in StoredTables.all(in: LiveSchema.whole(metadata.schema)) {
+        var rows: [NodeStateTables.Row] = []
+        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)) {
             let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
             let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
             let own: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
             let engine: StorageEngine = parts.engine
-            let files: [StoredTombstones] = try await carryOut { try await engine.tombstones(of: table.id) }
+            let files: [StoredTombstones] = try await withAdminFailure { try await engine.tombstones(of: table.id) }
             for file in files {
                 let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)
-                let stay = TombstoneStay(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
-                var row: LiveViews.Row = [
+                let stay = TombstoneRetention(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
+                var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "table_name": .text(table.name), "file": .text(file.file),
                     "tombstones": .bigint(file.count), "droppable": .bigint(stay.droppableCount),
                 ]
@@ -44,7 +44,7 @@ extension SystemViewRows {
 }
 
 /// Explains why the tombstones of an SSTable have not been purged. A pure value.
-struct TombstoneStay {
+struct TombstoneRetention {
     /// The raw values are shown to users.
     enum Reason: String {
         case damage = "a corrupt SSTable"
@@ -79,7 +79,7 @@ struct TombstoneStay {
         case .immediate: start = nowSeconds + 1
         case .disabled: start = .min
         case .repair:
-            slowest = ranges.filter { $0.range.meets(file.tokens) }.min {
+            slowest = ranges.filter { $0.range.intersectsTokens(file.tokens) }.min {
                 ($0.watermarkSeconds ?? .min) < ($1.watermarkSeconds ?? .min)
             }
             if let slowest { start = min(start, slowest.watermarkSeconds ?? .min) }
@@ -87,14 +87,14 @@ struct TombstoneStay {
         droppableCount = isIncoming ? 0 : file.times.count(before: start)
         oldestSeconds = file.oldestSeconds == .max ? nil : file.oldestSeconds
         let isUnverified: Bool = purge.mode == .repair && file.oldestSeconds < purge.grace.start(at: nowSeconds)
-        if file.meetsDamage {
+        if file.overlapsIncompleteRange {
             reason = .damage
         } else if isIncoming, purge.mode != .disabled {
             reason = .incoming
         } else if file.oldestSeconds >= start {
             reason = purge.mode == .disabled ? .never : isUnverified ? .unverified : .grace
         } else {
-            reason = file.hidesOthers ? .older : nil
+            reason = file.mayShadowOtherData ? .older : nil
         }
         verifiedAtSeconds = slowest?.verifiedAtSeconds
         waitsFor = slowest?.waitsFor ?? []
@@ -103,7 +103,7 @@ struct TombstoneStay {
 
 extension RingRange {
     /// Whether the range intersects `tokens`.
-    fileprivate func meets(_ tokens: ClosedRange<Token>) -> Bool {
+    fileprivate func intersectsTokens(_ tokens: ClosedRange<Token>) -> Bool {
         unwrapped.contains { part in
             let last: Token = part.end == .minimum ? .maximum : part.end
             return part.start < tokens.upperBound && tokens.lowerBound <= last

@@ -38,7 +38,7 @@ struct SystemViewRows: Sendable {
     }
 
     /// - Throws: if the rows are unavailable, as while the node is starting or stopping.
-    func viewRows(_ table: String) async throws(CQLError) -> [LiveViews.Row] {
+    func viewRows(_ table: String) async throws(CQLError) -> [NodeStateTables.Row] {
         do throws(AdminFailure) {
             switch table {
             case "caches": return try await cacheRows()
@@ -69,7 +69,7 @@ struct SystemViewRows: Sendable {
         }
     }
 
-    private func consumerRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func consumerRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let group: ShardGroup = try source.current().parts.group
         guard let statuses = await ConsumerStatus.all(in: group) else {
             throw .unavailable("The positions in system_distributed.change_consumers could not be read in time.")
@@ -77,9 +77,9 @@ struct SystemViewRows: Sendable {
         return statuses.map(\.row)
     }
 
-    private func cacheRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func cacheRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let engine: StorageEngine = try source.current().parts.engine
-        let work: [ShardWork] = try await carryOut { try await engine.work() }
+        let work: [ShardWork] = try await withAdminFailure { try await engine.work() }
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         let hits: Int = sum(\.cache.hitCount)
         let requests: Int = hits + sum(\.cache.missCount)
@@ -93,44 +93,44 @@ struct SystemViewRows: Sendable {
         ]
     }
 
-    private static func row(_ stage: NodeStatistics.Stage) -> LiveViews.Row {
+    private static func row(_ stage: NodeStatistics.Stage) -> NodeStateTables.Row {
         [
             "name": .text(stage.name), "active_tasks": .int(stage.active), "active_tasks_limit": .int(stage.limit),
             "pending_tasks": .int(stage.pending), "completed_tasks": .bigint(stage.completed),
-            "blocked_tasks": .bigint(stage.blocked), "blocked_tasks_all_time": .bigint(stage.blockedEver),
+            "blocked_tasks": .bigint(stage.blocked), "blocked_tasks_all_time": .bigint(stage.allTimeBlocked),
         ]
     }
 
-    private static func row(_ snapshot: Snapshot) -> LiveViews.Row {
-        var row: LiveViews.Row = [
+    private static func row(_ snapshot: Snapshot) -> NodeStateTables.Row {
+        var row: NodeStateTables.Row = [
             "name": .text(snapshot.name), "keyspace_name": .text(snapshot.keyspace),
             "table_name": .text(snapshot.table), "created_at": .timestamp(snapshot.createdMilliseconds),
             "ephemeral": .boolean(false), "size_on_disk": .bigint(snapshot.byteCount),
-            "true_size": .bigint(snapshot.ownByteCount),
+            "true_size": .bigint(snapshot.exclusiveByteCount),
         ]
         row["expires_at"] = snapshot.expiresMilliseconds.map { .timestamp($0) }
         return row
     }
 
-    private func taskRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func taskRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let engine: StorageEngine = try source.current().parts.engine
-        return try await carryOut { try await engine.compactions() }.map { running in
+        return try await withAdminFailure { try await engine.compactions() }.map { running in
             let total: Double = Double(max(1, running.totalByteCount))
             return [
                 "keyspace_name": .text(running.keyspace), "table_name": .text(running.table),
                 "task_id": .uuid(running.id), "completion_ratio": .double(Double(running.doneByteCount) / total),
-                "kind": .text(running.kind.word.lowercased()), "progress": .bigint(running.doneByteCount),
+                "kind": .text(running.kind.displayName.lowercased()), "progress": .bigint(running.doneByteCount),
                 "sstables": .int(running.inputCount), "total": .bigint(running.totalByteCount), "unit": .text("bytes"),
             ]
         }
     }
 
-    private func compactionRows() async throws(AdminFailure) -> [LiveViews.Row] {
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema))
+    private func compactionRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
+        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         return try await tableRoutes.figures(of: tables).map { figures in
             let statistics: TableStatistics = figures.statistics
             let name: String = figures.table.options.compaction["class"] ?? ""
-            var row: LiveViews.Row = [
+            var row: NodeStateTables.Row = [
                 "keyspace_name": .text(figures.table.keyspace), "table_name": .text(figures.table.name),
                 "strategy": .text(name.split(separator: ".").last.map(String.init) ?? name),
                 "sstables": .int(statistics.sstableCount), "read_depth": .int(statistics.readDepth),
@@ -139,12 +139,12 @@ struct SystemViewRows: Sendable {
                 "pending_bytes": .bigint(statistics.waitingByteCount),
                 "dropped_sstables": .bigint(statistics.droppedFileCount),
             ]
-            row["postponed"] = statistics.postponed.map { .text(StorageFailure.words($0)) }
+            row["postponed"] = statistics.compactionFailure.map { .text(StorageFailure.message($0)) }
             return row
         }
     }
 
-    private static func statementRows(_ requests: RequestStatistics) -> [LiveViews.Row] {
+    private static func statementRows(_ requests: RequestStatistics) -> [NodeStateTables.Row] {
         let prepared = Double(requests.preparedStatementCount)
         let regular = Double(requests.textStatementCount)
         let figures: [(String, Double)] = [
@@ -154,7 +154,7 @@ struct SystemViewRows: Sendable {
         return figures.map { ["name": .text($0), "value": .double($1)] }
     }
 
-    private static func batchRows(_ requests: RequestStatistics) -> [LiveViews.Row] {
+    private static func batchRows(_ requests: RequestStatistics) -> [NodeStateTables.Row] {
         let names: [String] = [
             "partitions_per_logged_batch", "partitions_per_unlogged_batch", "partitions_per_counter_batch",
         ]
@@ -168,10 +168,10 @@ struct SystemViewRows: Sendable {
         }
     }
 
-    private func hintRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func hintRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         try await hints.pendingHints().targets.compactMap { target in
             guard let id = UUID(text: target.id) else { return nil }
-            var row: LiveViews.Row = [
+            var row: NodeStateTables.Row = [
                 "host_id": .uuid(id), "files": .int(target.fileCount), "total_size": .bigint(target.byteCount),
                 "status": .text(target.endpoint == nil ? "UNKNOWN" : target.isUp ? "UP" : "DOWN"),
             ]
@@ -185,16 +185,16 @@ struct SystemViewRows: Sendable {
         }
     }
 
-    private func trafficRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func trafficRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         var sums: [NodeID: PeerTraffic] = [:]
-        for peer in await parts.trafficWithOthers() {
+        for peer in await parts.peerTraffic() {
             sums[peer.node, default: PeerTraffic(node: peer.node, lane: peer.lane)].add(peer)
         }
         return metadata.members.compactMap { member in
             guard let sum = sums[member.id], let address = InetAddress(bytes: member.internode.host) else { return nil }
             let counts: TrafficCounts = sum.counts
-            func big(_ value: UInt64) -> ViewValue { .bigint(Int(clamping: value)) }
+            func big(_ value: UInt64) -> VirtualTableValue { .bigint(Int(clamping: value)) }
             return [
                 "address": .inet(address), "port": .int(Int(member.internode.port)), "dc": .text(member.datacenter),
                 "rack": .text(member.rack), "active_connections": .bigint(sum.openConnections),
@@ -209,8 +209,8 @@ struct SystemViewRows: Sendable {
 
     // MARK: Tables
 
-    private func tableRows(_ view: String) async throws(AdminFailure) -> [LiveViews.Row] {
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema))
+    private func tableRows(_ view: String) async throws(AdminFailure) -> [NodeStateTables.Row] {
+        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
         let requests: [UUID: TableRequests] =
             view.hasPrefix("coordinator") ? try await statistics.requests(byTable: true).byTable : [:]
@@ -218,7 +218,7 @@ struct SystemViewRows: Sendable {
         return figures.map { figures in
             let own: TableRequests = requests[figures.table.id] ?? TableRequests()
             let statistics: TableStatistics = figures.statistics
-            var row: LiveViews.Row
+            var row: NodeStateTables.Row
             switch view {
             case "disk_usage": row = ["mebibytes": .bigint(statistics.diskByteCount >> 20)]
             case "max_partition_size":
@@ -243,9 +243,9 @@ struct SystemViewRows: Sendable {
     }
 
     /// - Parameter count: the total number of requests, if the histogram is only a sample.
-    private static func latency(_ histogram: LogHistogram, _ count: Int?, _ seconds: Double) -> LiveViews.Row {
+    private static func latency(_ histogram: LogHistogram, _ count: Int?, _ seconds: Double) -> NodeStateTables.Row {
         let count: Int = count ?? Int(clamping: histogram.count)
-        func milliseconds(_ nanoseconds: UInt64) -> ViewValue { .double(Double(nanoseconds) / 1_000_000) }
+        func milliseconds(_ nanoseconds: UInt64) -> VirtualTableValue { .double(Double(nanoseconds) / 1_000_000) }
         return [
             "count": .bigint(count), "max_ms": milliseconds(histogram.maximum),
             "p50th_ms": milliseconds(histogram.percentile(0.5)), "p99th_ms": milliseconds(histogram.percentile(0.99)),
@@ -253,16 +253,16 @@ struct SystemViewRows: Sendable {
         ]
     }
 
-    private static func perRead(_ histogram: LogHistogram) -> LiveViews.Row {
+    private static func perRead(_ histogram: LogHistogram) -> NodeStateTables.Row {
         [
             "count": .bigint(Int(clamping: histogram.count)), "max": .double(Double(histogram.maximum)),
             "p50th": .double(Double(histogram.percentile(0.5))), "p99th": .double(Double(histogram.percentile(0.99))),
         ]
     }
 
-    private func snapshotRows() async throws(AdminFailure) -> [LiveViews.Row] {
+    private func snapshotRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let engine: StorageEngine = try source.current().parts.engine
-        return try await carryOut { try await engine.snapshots() }.map { SystemViewRows.row($0) }
+        return try await withAdminFailure { try await engine.snapshots() }.map { SystemViewRows.row($0) }
     }
 }
 
@@ -275,7 +275,7 @@ protocol SystemViewParts: Sendable {
     var streams: NodeStreams { get }
     var group: ShardGroup { get }
     var statements: [StatementService] { get }
-    func trafficWithOthers() async -> [PeerTraffic]
+    func peerTraffic() async -> [PeerTraffic]
 }
 
 extension Node.Parts: SystemViewParts {}

@@ -17,8 +17,8 @@ extension ViewStatus {
     }
 
     /// Its row in `built_views`, `view_builds_in_progress` or `materialized_views`; nil if it has none there.
-    func row(in table: String) -> LiveViews.Row? {
-        var row: LiveViews.Row
+    func row(in table: String) -> NodeStateTables.Row? {
+        var row: NodeStateTables.Row
         switch table {
         case "built_views":
             guard build.isBuilt else { return nil }

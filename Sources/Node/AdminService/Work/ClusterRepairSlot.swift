@@ -9,7 +9,7 @@ import Synchronization
 /// Limits a node to one cluster repair at a time. Holds its operation, and its checkpoint until it completes.
 final class ClusterRepairSlot: Sendable {
     private static let magic: UInt32 = 0x4D4C_5243
-    private static let filePause: Duration = .milliseconds(10)
+    private static let lockPollInterval: Duration = .milliseconds(10)
 
     private let operation: Mutex<Operation?> = Mutex(nil)
     private let isFileInUse: Atomic<Bool> = Atomic(false)
@@ -39,7 +39,7 @@ final class ClusterRepairSlot: Sendable {
         } catch {
             var cause: String = "\(error)"
             // Drop that error's advice to replace the node: it is meant for files that the node cannot do without.
-            if case MetadataError.damaged(let path, let reason) = error { cause = "\(path) is corrupt (\(reason))" }
+            if case MetadataError.corrupt(let path, let reason) = error { cause = "\(path) is corrupt (\(reason))" }
             throw .unavailable(
                 "The progress of the last cluster repair cannot be read: \(cause). Start again with "
                     + "'nodetool repair --cluster'.")
@@ -70,7 +70,7 @@ final class ClusterRepairSlot: Sendable {
         _ parts: any RepairParts, _ body: (DurableRecord) async throws -> Value
     ) async throws -> Value {
         while isFileInUse.exchange(true, ordering: .acquiring) {
-            try await parts.host.time.sleep(for: ClusterRepairSlot.filePause)
+            try await parts.host.time.sleep(for: ClusterRepairSlot.lockPollInterval)
         }
         defer { isFileInUse.store(false, ordering: .releasing) }
         return try await body(

@@ -25,7 +25,7 @@ struct HintRoutes: HandoffControl {
                 await (try self.source.current()).parts.delivery.resume()
             },
             .get("/hints/delivery") { (_) throws(AdminFailure) in
-                .record(["paused": .boolean(await (try self.source.current()).parts.delivery.pauses())])
+                .record(["paused": .boolean(await (try self.source.current()).parts.delivery.isDeliveryPaused())])
             },
             .change("/hints/datacenter") { (request) throws(AdminFailure) in
                 let (parts, metadata) = try self.source.current()
@@ -41,7 +41,7 @@ struct HintRoutes: HandoffControl {
     }
 
     func handoff() async throws(AdminFailure) -> HandoffReport {
-        let switches = try await source.current().parts.hints.switches()
+        let switches = try await source.current().parts.hints.handoffStatus()
         return HandoffReport(isEnabled: switches.isEnabled, disabledDatacenters: switches.disabledDatacenters)
     }
 

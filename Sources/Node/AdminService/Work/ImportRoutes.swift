@@ -48,15 +48,15 @@ struct ImportRoutes: Sendable {
         let verifies: Bool = !request.flag("no_verify")
         return operations.begin("import") { operation in
             try await requireOpenArchive(parts)
-            let folders: [FileFolder] = try await FolderSearch.folders(
+            let folders: [SSTableFolder] = try await FolderSearch.folders(
                 paths, on: parts.host.disk, withEmptyTables: true)
-            operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) SSTables")
+            operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
             // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
             if let wanted, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(wanted.id),
                 let replicas = parts.settledReplicas(of: wanted)
             {
                 for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
-                let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
+                let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
                 let start: UInt64 = parts.host.time.monotonicNanoseconds
                 try await ImportRoutes.link(files, into: wanted, verifies: verifies, parts)
                 try await requireOpenArchive(parts)
@@ -74,7 +74,7 @@ struct ImportRoutes: Sendable {
             var progress = TableImport.Progress()
             progress.note = { operation.note($0) }
             progress.count = { operation.note(done: $0, of: $1) }
-            progress.isStopWanted = { operation.isStopWanted }
+            progress.isStopRequested = { operation.isStopRequested }
             let work = TableImport(
                 to: LiveImportTarget(parts), from: parts.host.disk, nowSeconds: parts.host.time.wallSeconds,
                 into: wanted, verifies: verifies, progress: progress
@@ -101,7 +101,7 @@ struct ImportRoutes: Sendable {
 
     /// Adds SSTables to this node as they are.
     private static func link(
-        _ files: [FileFolder.OwnFile], into table: TableDefinition, verifies: Bool, _ parts: any ImportParts
+        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool, _ parts: any ImportParts
     ) async throws {
         let hold: ImportHold = parts.importHold(of: table.id)
         try await hold.begin()

@@ -9,10 +9,10 @@ import Storage
 
 /// Runs one repair requested by an operator: plans it, starts its job, and reports and saves its progress.
 struct ManualRepair: Sendable {
-    private static let lookPeriod: Duration = .milliseconds(250)
+    private static let pollInterval: Duration = .milliseconds(250)
     /// Checkpoints are two seconds apart, and further if they are large.
-    private static let looksPerCheckpoint: Int = 8
-    private static let checkpointRangesPerLook: Int = 2_000
+    private static let pollsPerCheckpoint: Int = 8
+    private static let checkpointRangesPerPoll: Int = 2_000
 
     let options: RepairOptions
     let parts: any RepairParts
@@ -35,7 +35,7 @@ struct ManualRepair: Sendable {
     /// Runs a repair that cannot be resumed.
     func run(_ operation: Operation) async throws -> JSONValue {
         let job: RepairJob = try await start(operation, after: nil)
-        while try await look(at: job, operation) {}
+        while try await poll(at: job, operation) {}
         return try await result(job.report, operation, advice: nil)
     }
 
@@ -51,11 +51,11 @@ struct ManualRepair: Sendable {
         var lookCount: Int = 0
         var isRunning: Bool = true
         while isRunning {
-            isRunning = try await look(at: job, operation)
+            isRunning = try await poll(at: job, operation)
             let report: RepairReport = job.report
             lookCount += 1
             let gap: Int =
-                ManualRepair.looksPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerLook
+                ManualRepair.pollsPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerPoll
             if isRunning, lookCount < gap || report.doneRangeCount == checkpoint.doneRangeCount { continue }
             lookCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
@@ -82,9 +82,9 @@ struct ManualRepair: Sendable {
         while let metadata = parts.metadata.current,
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
         {
-            if operation.isStopWanted { throw CancellationError() }
+            if operation.isStopRequested { throw CancellationError() }
             operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
-            try await parts.host.time.sleep(for: ManualRepair.lookPeriod)
+            try await parts.host.time.sleep(for: ManualRepair.pollInterval)
         }
         try await parts.waitForNewRanges(of: keyspaces, operation)
         let first: RepairPlan = try plan()
@@ -98,16 +98,16 @@ struct ManualRepair: Sendable {
             finished: { await history.finish($0) })
         history.begin(job.report, first.remainder(after: progress ?? RepairProgress()))
         operation.whenStopped { job.cancel() }
-        if operation.isStopWanted { job.cancel() }
+        if operation.isStopRequested { job.cancel() }
         return job
     }
 
     /// Reports the progress and sleeps briefly. Returns false once the job has finished.
-    private func look(at job: RepairJob, _ operation: Operation) async throws -> Bool {
+    private func poll(at job: RepairJob, _ operation: Operation) async throws -> Bool {
         let report: RepairReport = job.report
         guard report.state == .running else { return false }
         ManualRepair.note(report, operation)
-        try await parts.host.time.sleep(for: ManualRepair.lookPeriod)
+        try await parts.host.time.sleep(for: ManualRepair.pollInterval)
         return true
     }
 
@@ -139,7 +139,7 @@ struct ManualRepair: Sendable {
         ]
         for obstacle in report.obstacles.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
             let count: String = obstacle.rangeCount == 1 ? "1 range" : "\(obstacle.rangeCount) ranges"
-            lines.append("  \(obstacle.words): \(count) not repaired")
+            lines.append("  \(obstacle.message): \(count) not repaired")
         }
         let hidden: Int = report.obstacles.count - 10
         if hidden > 0 { lines.append("  and \(hidden) more reasons") }

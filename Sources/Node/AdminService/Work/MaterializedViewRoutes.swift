@@ -30,7 +30,7 @@ struct MaterializedViewRoutes: Sendable {
         let view: TableDefinition = try source.chosenTable(request)
         guard view.isView else { throw .invalid("\(view.keyspace).\(view.name) is not a materialized view.") }
         var (nodes, isBuilt): ([JSONValue], Bool) = ([], true)
-        for (node, result) in try await carryOut({ try await views.builds(of: view.id) }) {
+        for (node, result) in try await withAdminFailure({ try await views.builds(of: view.id) }) {
             var (build, failure): (BuildProgress?, String?) = (nil, nil)
             do { build = try result.get() } catch { failure = "\(error)" }
             if build?.isBuilt != true { isBuilt = false }
@@ -64,11 +64,11 @@ struct MaterializedViewRoutes: Sendable {
                 do {
                     let count: Int = try await views.check(view.id) { share in
                         operation.note(done: (index * 100 + Int(share * 100)) / chosen.count, of: 100, unit: "%")
-                        return !operation.isStopWanted
+                        return !operation.isStopRequested
                     }
                     results.append(.record(["view": .string(name), "fixed_rows": .integer(count)]))
                 } catch {
-                    if operation.isStopWanted { throw CancellationError() }
+                    if operation.isStopRequested { throw CancellationError() }
                     failures.append("The check of \(name) is incomplete: \(error).")
                 }
             }

@@ -42,7 +42,7 @@ struct MembershipRoutes: Sendable {
                     throw .unavailable(
                         "The node is alive: run 'nodetool decommission' on it to remove it from the ring.")
                 }
-                try await carryOut { try await parts.ring.assassinate(node) }
+                try await withAdminFailure { try await parts.ring.assassinate(node) }
             },
             .work("/ring/move") { (request) throws(AdminFailure) in
                 try request.refuseParameters(except: "token")
@@ -60,7 +60,7 @@ struct MembershipRoutes: Sendable {
     private var changeRoutes: [AdminRoute] {
         [
             .get("/ring/changes") { (_) throws(AdminFailure) in
-                .record(["changes": .array(try await self.ringChanges()), "given_up": .array(try self.givenUpNodes())])
+                .record(["changes": .array(try await self.ringChanges()), "given_up": .array(try self.declaredDeadNodes())])
             },
             .work("/ring/resume") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)
@@ -107,7 +107,7 @@ struct MembershipRoutes: Sendable {
                 return try self.change("ring change") { ring, _ in
                     let found: [RingOperations.Report] = await ring.reports.filter { report in
                         if report.isQueued, report.change.target == nil { return false }
-                        guard let name else { return !report.words.isEmpty }
+                        guard let name else { return !report.waitReason.isEmpty }
                         return name == report.change.id.description || name == report.change.target?.keyspace
                     }
                     guard let report = found.first else {
@@ -159,7 +159,7 @@ struct MembershipRoutes: Sendable {
                     MembershipRoutes.measure(operation, parts.streams)
                     let down: Mutex<[NodeID]> = Mutex([])
                     try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
-                        if operation.isStopWanted { throw CancellationError() }
+                        if operation.isStopRequested { throw CancellationError() }
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     } omitted: { nodes in
                         down.withLock { $0 = nodes }
@@ -178,7 +178,7 @@ struct MembershipRoutes: Sendable {
                 let isForced: Bool = request.parameter("force") == "true"
                 return self.operations.begin("cleanup") { operation in
                     try await parts.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
-                        if operation.isStopWanted { throw CancellationError() }
+                        if operation.isStopRequested { throw CancellationError() }
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     }
                     return .object([])
@@ -217,15 +217,15 @@ struct MembershipRoutes: Sendable {
             let id: UUID = try await begin(ring, operation.id)
             operation.whenStopped { try await MembershipRoutes.abort(id, ring) }
             // If the abort is rejected, the change continues and its outcome is reported.
-            if operation.isStopWanted {
+            if operation.isStopRequested {
                 do { try await MembershipRoutes.abort(id, ring) } catch {
                     operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", parts.metadata.current))
                 }
             }
-            let end: RingChangeEnd = try await ring.end(of: id) { progress in
+            let end: RingChangeOutcome = try await ring.end(of: id) { progress in
                 operation.note(done: Int(progress.share * 1_000), of: 1_000, unit: "thousandths")
-                if !progress.words.isEmpty {
-                    operation.note(MembershipRoutes.withAddresses(progress.words, parts.metadata.current))
+                if !progress.waitReason.isEmpty {
+                    operation.note(MembershipRoutes.withAddresses(progress.waitReason, parts.metadata.current))
                 }
             }
             guard end == .done else { throw AdminFailure.unavailable("The \(name) was aborted.") }
@@ -250,7 +250,7 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Returns the nodes that are declared dead although no change removes or replaces them.
-    private func givenUpNodes() throws(AdminFailure) -> [JSONValue] {
+    private func declaredDeadNodes() throws(AdminFailure) -> [JSONValue] {
         let metadata: ClusterMetadata = try source.current().metadata
         let nodes: Set<NodeID> = metadata.lostNodes.subtracting(metadata.changes.compactMap(\.dead))
         return metadata.members.filter { nodes.contains($0.id) }.map {

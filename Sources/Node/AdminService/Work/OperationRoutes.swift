@@ -16,17 +16,17 @@ struct OperationRoutes: Sendable {
                     guard let operation = self.operations.find(id) else {
                         throw .invalid("There is no operation \(id).")
                     }
-                    return await operation.present().json
+                    return await operation.currentReport().json
                 }
                 var all: [JSONValue] = []
-                for operation in self.operations.known { all.append(await operation.present().json) }
+                for operation in self.operations.known { all.append(await operation.currentReport().json) }
                 return .record(["operations": .array(all)])
             },
             .change("/operations/stop") { (request) throws(AdminFailure) in
                 guard let id = request.parameter("id"), let operation = self.operations.find(id) else {
                     throw .invalid("There is no operation \(request.parameter("id") ?? "without an id").")
                 }
-                try await carryOut { try await operation.stop() }
+                try await withAdminFailure { try await operation.stop() }
             },
         ]
     }

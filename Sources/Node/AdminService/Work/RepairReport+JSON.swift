@@ -36,7 +36,7 @@ extension RepairReport {
                     case .cancelled: break
                     }
                     return .record([
-                        "nodes": .texts(nodes.map(\.description)), "reason": .string(obstacle.words),
+                        "nodes": .texts(nodes.map(\.description)), "reason": .string(obstacle.message),
                         "ranges": .integer(obstacle.rangeCount),
                     ])
                 }),

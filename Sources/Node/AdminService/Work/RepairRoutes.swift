@@ -74,7 +74,7 @@ struct RepairRoutes: Sendable {
             "end_token", "datacenter", "host", "force", "jobs")
         try request.refuseEmpty("keyspace", "table")
         let repair: ManualRepair = try manualRepair(request, isClusterWide: true)
-        if repair.options.manner.isPreview { return operations.begin("repair") { try await repair.run($0) } }
+        if repair.options.repairStrategy.isPreview { return operations.begin("repair") { try await repair.run($0) } }
         return try begin(
             repair,
             from: RepairCheckpoint(startedAtSeconds: repair.parts.host.time.wallSeconds, parameters: request.query))
@@ -126,7 +126,7 @@ struct RepairRoutes: Sendable {
                 $0.keyspace != SystemKeyspaceNames.distributed || $0.id == ChangeConsumers.definition.id
             }
         }
-        guard LiveSchema.whole(schema).keyspace(keyspace) != nil else {
+        guard LiveSchema.withLocalKeyspaces(schema).keyspace(keyspace) != nil else {
             throw .invalid("Keyspace [\(keyspace)] does not exist.")
         }
         let names: [String] = request.parameters("table")
@@ -150,7 +150,7 @@ struct RepairRoutes: Sendable {
             options.kind = kind
         }
         if let text = request.parameter("parallelism") {
-            guard let found = RepairManner.Parallelism(rawValue: text) else {
+            guard let found = RepairStrategy.Parallelism(rawValue: text) else {
                 throw .invalid("There is no parallelism \(text).")
             }
             options.parallelism = found
@@ -237,12 +237,12 @@ struct RepairRoutes: Sendable {
     }
 
     /// The rows of `system_views.repair_status`.
-    func repairRows() throws(AdminFailure) -> [LiveViews.Row] {
+    func repairRows() throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         let continuous: ContinuousRepair = try repairs().continuous
         let now: Int64 = parts.host.time.wallSeconds
         return continuous.status().map { range in
-            var row: LiveViews.Row = [
+            var row: NodeStateTables.Row = [
                 "keyspace_name": .text(range.keyspace), "table_name": .text(range.table),
                 "start_token": .text(range.range.start.description), "end_token": .text(range.range.end.description),
                 "state": .text(range.state.rawValue), "missed": .boolean(range.isMissed),
@@ -259,14 +259,14 @@ struct RepairRoutes: Sendable {
     }
 
     /// The rows of `system_views.repairs`.
-    func repairReportRows() throws(AdminFailure) -> [LiveViews.Row] {
+    func repairReportRows() throws(AdminFailure) -> [NodeStateTables.Row] {
         let (parts, metadata) = try source.current()
         guard let running = parts.repair.current else { return [] }
         return running.coordinator.reports().map { report in
             let options: RepairOptions = report.options
             let started: Int64 = report.startedAtMicroseconds / 1_000
             let updated: Int64 = started &+ report.durationMilliseconds
-            var row: LiveViews.Row = [
+            var row: NodeStateTables.Row = [
                 "id": .uuid(report.id), "completed": .boolean(report.state != .running),
                 "duration_millis": .bigint(Int(clamping: report.durationMilliseconds)),
                 "last_updated_at": .timestamp(updated), "keyspace_name": .text(options.keyspace),
@@ -290,7 +290,7 @@ struct RepairRoutes: Sendable {
                 row["state_success_timestamp"] = .timestamp(updated)
                 let (differences, mismatches): (Int, Int) = (report.counts.differences, report.counts.wrongLeaves)
                 let outcome: String =
-                    options.manner.isPreview && differences + mismatches > 0
+                    options.repairStrategy.isPreview && differences + mismatches > 0
                     ? "were compared: \(differences) differences, \(mismatches) hash mismatches" : "are in sync"
                 row["success_message"] = .text("\(report.doneRangeCount) ranges \(outcome)")
             case .failed, .cancelled:

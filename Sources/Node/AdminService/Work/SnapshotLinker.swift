@@ -16,7 +16,7 @@ struct SnapshotLinker: Sendable {
     private static let pathSettings: [SettingKey<String>] = [.commitlogDirectory, .hintsDirectory, .auditLogsDir]
 
     init(_ settings: LiveSettings, on host: Host) {
-        self.links = SnapshotLinks(in: settings.now.dataDirectory, on: host.disk)
+        self.links = SnapshotLinks(in: settings.current.dataDirectory, on: host.disk)
         self.settings = settings
         self.time = host.time
     }
@@ -24,8 +24,8 @@ struct SnapshotLinker: Sendable {
     func add(_ tables: [TableDefinition], ofSnapshot name: String, incomplete: Set<UUID>) async throws {
         await gate.enter()
         defer { gate.leave() }
-        let paths: [String] = SnapshotLinker.pathSettings.map { settings.now[$0] }
-        let linksPerSecond: Int = settings.now[.snapshotLinksPerSecond]
+        let paths: [String] = SnapshotLinker.pathSettings.map { settings.current[$0] }
+        let linksPerSecond: Int = settings.current[.snapshotLinksPerSecond]
         do {
             try await links.add(tables, ofSnapshot: name, incomplete: incomplete, configuredPaths: paths) {
                 if linksPerSecond > 0 { try await time.sleep(for: .seconds(1) / linksPerSecond) }
@@ -35,7 +35,7 @@ struct SnapshotLinker: Sendable {
         } catch {
             throw AdminFailure.unavailable(
                 "Clear the snapshot \(name) and take it again: it could not be linked in Cassandra's directory layout. "
-                    + StorageFailure.words(error))
+                    + StorageFailure.message(error))
         }
     }
 

@@ -34,7 +34,7 @@ struct SnapshotRoutes: Sendable {
                 let all: [Snapshot] = try await self.snapshots().filter { !noTTL || $0.expiresMilliseconds == nil }
                 return .record([
                     "snapshots": .array(all.map { SnapshotRoutes.json($0) }),
-                    "total_true_size": .integer(all.reduce(0) { $0 + $1.ownByteCount }),
+                    "total_true_size": .integer(all.reduce(0) { $0 + $1.exclusiveByteCount }),
                 ])
             },
             .post("/clearsnapshot") { (request) throws(AdminFailure) in try await self.clearSnapshots(request) },
@@ -43,14 +43,14 @@ struct SnapshotRoutes: Sendable {
 
     private func snapshots() async throws(AdminFailure) -> [Snapshot] {
         let engine: StorageEngine = try source.current().parts.engine
-        return try await carryOut { try await engine.snapshots() }
+        return try await withAdminFailure { try await engine.snapshots() }
     }
 
     private static func json(_ snapshot: Snapshot) -> JSONValue {
         .record([
             "name": .string(snapshot.name), "keyspace_name": .string(snapshot.keyspace),
             "table_name": .string(snapshot.table), "table_id": .string(snapshot.tableID.description),
-            "true_size": .integer(snapshot.ownByteCount), "size_on_disk": .integer(snapshot.byteCount),
+            "true_size": .integer(snapshot.exclusiveByteCount), "size_on_disk": .integer(snapshot.byteCount),
             "created_at_ms": .big(snapshot.createdMilliseconds),
             "expires_at_ms": snapshot.expiresMilliseconds.map { .big($0) } ?? .null,
             "ephemeral": .boolean(false), "directory": .string(snapshot.folder),
@@ -61,7 +61,7 @@ struct SnapshotRoutes: Sendable {
         let engine: StorageEngine = try source.current().parts.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let name: String = request.parameter("tag") ?? String(time.wallMicroseconds / 1_000)
-        guard Snapshot.isName(name) else { throw .invalid("\(name) is not a valid snapshot name.") }
+        guard Snapshot.isValidName(name) else { throw .invalid("\(name) is not a valid snapshot name.") }
         var lasting: Int64?
         if let text = request.parameter("ttl") {
             guard let nanoseconds = SettingText.duration(text), nanoseconds >= 60_000_000_000 else {
@@ -128,8 +128,8 @@ struct SnapshotRoutes: Sendable {
             (name == nil || snapshot.name == name) && (keyspaces.isEmpty || keyspaces.contains(snapshot.keyspace))
                 && snapshot.createdMilliseconds < latest ?? .max
         }
-        try await carryOut { try await engine.remove(chosen) }
-        try await carryOut { try await links.prune() }
+        try await withAdminFailure { try await engine.remove(chosen) }
+        try await withAdminFailure { try await links.prune() }
         return .record(["removed": .integer(chosen.count)])
     }
 
@@ -149,7 +149,7 @@ struct SnapshotRoutes: Sendable {
                     if !isTold {
                         logs.current.logger("storage").warning(
                             "Expired snapshots could not be removed; they use disk space until a retry succeeds",
-                            metadata: ["reason": "\(StorageFailure.words(error))"])
+                            metadata: ["reason": "\(StorageFailure.message(error))"])
                     }
                     isTold = true
                 }
@@ -161,7 +161,7 @@ struct SnapshotRoutes: Sendable {
         let engine: StorageEngine = try source.current().parts.engine
         let over: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
         if !over.isEmpty { try await engine.remove(over) }
-        try await engine.makeRoom()
+        try await engine.reclaimDiskSpace()
         try await links.prune()
     }
 }

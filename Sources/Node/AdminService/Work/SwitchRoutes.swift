@@ -40,7 +40,7 @@ struct SwitchRoutes: Sendable {
             .change("/gossip/enable") { (_) throws(AdminFailure) in try self.serving().gossip.start() },
             .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.serving()).gossip.stop() },
             .get("/backup") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(self.settings.now[.incrementalBackups])])
+                .record(["running": .boolean(self.settings.current[.incrementalBackups])])
             },
             .get("/autocompaction") { (request) throws(AdminFailure) in try await self.automaticCompaction(request) },
             .change("/autocompaction/enable") { (request) throws(AdminFailure) in
@@ -50,7 +50,7 @@ struct SwitchRoutes: Sendable {
                 try await self.setAutomaticCompaction(false, request)
             },
             .change("/certificates/reload") { (_) throws(AdminFailure) in
-                guard try await carryOut({ try await self.certificates.reload() }) else {
+                guard try await withAdminFailure({ try await self.certificates.reload() }) else {
                     throw .invalid("No port of this node has a certificate.")
                 }
             },
@@ -65,7 +65,7 @@ struct SwitchRoutes: Sendable {
         ]
     }
 
-    private func gossips(_ parts: any SwitchParts) async -> Bool { await parts.gossip.gossips() }
+    private func gossips(_ parts: any SwitchParts) async -> Bool { await parts.gossip.isGossipRunning() }
 
     /// Returns the node's components. Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchParts {
@@ -76,7 +76,7 @@ struct SwitchRoutes: Sendable {
 
     /// Startup opens the native transport once the node has its ranges, overriding any toggle. Repair starts last.
     private func requireStarted(_ parts: any SwitchParts) async throws(AdminFailure) {
-        if await parts.door.isOpen || parts.repair.current != nil { return }
+        if await parts.clientListener.isOpen || parts.repair.current != nil { return }
         throw .unavailable(parts.staleRowsWait ?? "The node is starting or joining the ring.")
     }
 
@@ -85,7 +85,7 @@ struct SwitchRoutes: Sendable {
     private var clientSwitches: [AdminRoute] {
         [
             .get("/binary") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(await (try self.source.current()).parts.door.isOpen)])
+                .record(["running": .boolean(await (try self.source.current()).parts.clientListener.isOpen)])
             },
             .change("/binary/enable") { (_) throws(AdminFailure) in
                 await self.transportChanges.enter()
@@ -95,7 +95,7 @@ struct SwitchRoutes: Sendable {
                 if parts.metadata.current?.member(NodeID(parts.local.hostID))?.state == .left {
                     throw AdminFailure.unavailable("The node has left the ring and cannot accept clients.")
                 }
-                try await carryOut { try await parts.door.open() }
+                try await withAdminFailure { try await parts.clientListener.open() }
                 parts.gossip.publish(.nativeReady, "true")
                 parts.log.notice("Native transport enabled")
             },
@@ -105,8 +105,8 @@ struct SwitchRoutes: Sendable {
                 let parts: any SwitchParts = try self.serving()
                 try await self.requireStarted(parts)
                 parts.gossip.publish(.nativeReady, "false")
-                await parts.door.close()
-                await parts.letClientsFinish()
+                await parts.clientListener.close()
+                await parts.drainClients()
                 parts.log.notice("Native transport disabled")
             },
         ]
@@ -117,7 +117,7 @@ struct SwitchRoutes: Sendable {
     private func automaticCompaction(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
-        let running: [UUID] = try await carryOut { try await engine.compactedByThemselves(tables.map(\.id)) }
+        let running: [UUID] = try await withAdminFailure { try await engine.tablesWithAutoCompaction(tables.map(\.id)) }
         let all: [JSONValue] = tables.map { table in
             .record([
                 "keyspace": .string(table.keyspace), "table": .string(table.name),
@@ -130,7 +130,7 @@ struct SwitchRoutes: Sendable {
     private func setAutomaticCompaction(_ isWanted: Bool, _ request: HTTPRequest) async throws(AdminFailure) {
         let engine: StorageEngine = try source.current().parts.engine
         let ids: [UUID] = try source.chosenTables(request).map(\.id)
-        try await carryOut { try await engine.setCompactedByItself(isWanted, tables: ids) }
+        try await withAdminFailure { try await engine.setAutoCompactionEnabled(isWanted, tables: ids) }
     }
 
     // MARK: Draining
@@ -145,8 +145,8 @@ struct SwitchRoutes: Sendable {
         guard draining.begin() else { throw .unavailable("The node is already draining or drained.") }
         return operations.begin("drain") { [self] operation in
             operation.note("clients")
-            await parts.door.close()
-            await parts.letClientsFinish()
+            await parts.clientListener.close()
+            await parts.drainClients()
             operation.note("the other nodes")
             await parts.views.stopBackgroundWork()
             await parts.coordination.stopReplays()
@@ -178,10 +178,10 @@ protocol SwitchParts: Sendable {
     var gossip: GossipLoop { get }
     var hints: HintStore { get }
     var delivery: HintDelivery { get }
-    var door: any ClientListener { get }
+    var clientListener: any ClientListener { get }
     var log: Logger { get }
     var staleRowsWait: String? { get }
-    func letClientsFinish() async
+    func drainClients() async
 }
 
 extension Node.Parts: SwitchParts {}

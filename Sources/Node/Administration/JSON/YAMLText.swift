@@ -17,7 +17,7 @@ extension JSONValue {
                 text += isFirst ? "" : margin
                 isFirst = false
                 text += JSONValue.yamlKey(member.name) + ":"
-                member.value.appendYAMLBehind(to: &text, depth: depth)
+                member.value.appendYAMLValue(to: &text, depth: depth)
             }
         case .array(let elements) where !elements.isEmpty:
             for element in elements {
@@ -28,7 +28,7 @@ extension JSONValue {
         }
     }
 
-    private func appendYAMLBehind(to text: inout String, depth: Int) {
+    private func appendYAMLValue(to text: inout String, depth: Int) {
         switch self {
         case .object(let members) where !members.isEmpty:
             text += "\n"

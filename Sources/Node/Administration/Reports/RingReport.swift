@@ -17,7 +17,7 @@ package enum RingState: String, Sendable, CaseIterable {
         }
     }
 
-    package var word: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
+    package var displayName: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
 }
 
 /// An address and a port. Their format is not validated.
@@ -146,12 +146,12 @@ package struct RingReport: Report {
     /// Sorted by datacenter, then by address.
     package var nodes: [RingNode]
     /// Warnings about what unauthenticated clients can do on the queried node.
-    package var openDoors: [String]
+    package var unprotectedPorts: [String]
 
     package init(
         keyspace: String?, isOwnershipEffective: Bool, note: String?, nodes: [RingNode], openDoors: [String] = []
     ) {
-        self.openDoors = openDoors
+        self.unprotectedPorts = openDoors
         self.keyspace = keyspace
         self.isOwnershipEffective = isOwnershipEffective
         self.note = note
@@ -170,7 +170,7 @@ package struct RingReport: Report {
     package var json: JSONValue {
         .record([
             "keyspace": .optional(keyspace), "ownership_is_effective": .boolean(isOwnershipEffective),
-            "note": .optional(note), "nodes": .array(nodes.map(\.json)), "open_doors": .texts(openDoors),
+            "note": .optional(note), "nodes": .array(nodes.map(\.json)), "open_doors": .texts(unprotectedPorts),
         ])
     }
 

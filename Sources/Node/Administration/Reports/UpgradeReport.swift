@@ -48,19 +48,19 @@ package struct UpgradeReport: Report {
     package var newest: Int
     /// When the cluster switches to the newest common version, unless a node starts or stops first. Nil if no switch is
     /// due.
-    package var goesOnAt: String?
+    package var switchTime: String?
     /// Sorted by address.
     package var nodes: [Node]
 
     package init(written: Int, newest: Int, goesOnAt: String?, nodes: [Node]) {
         self.written = written
         self.newest = newest
-        self.goesOnAt = goesOnAt
+        self.switchTime = goesOnAt
         self.nodes = nodes.sorted { $0.endpoint < $1.endpoint }
     }
 
     /// Whether nodes can still be rolled back, because the previous release can read what the cluster writes.
-    package var canGoBack: Bool { written < newest }
+    package var canRollBack: Bool { written < newest }
 
     package init(json: JSONValue) throws(MalformedReport) {
         let record = try JSONRecord(json)
@@ -71,8 +71,8 @@ package struct UpgradeReport: Report {
 
     package var json: JSONValue {
         .record([
-            "formats": .integer(written), "newest_formats": .integer(newest), "can_go_back": .boolean(canGoBack),
-            "goes_on_at": .optional(goesOnAt), "nodes": .array(nodes.map(\.json)),
+            "formats": .integer(written), "newest_formats": .integer(newest), "can_go_back": .boolean(canRollBack),
+            "goes_on_at": .optional(switchTime), "nodes": .array(nodes.map(\.json)),
         ])
     }
 }

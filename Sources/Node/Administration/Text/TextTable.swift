@@ -50,7 +50,7 @@ package struct TextTable {
 }
 
 /// Formats numbers for display.
-package enum FigureText {
+package enum NumberText {
     /// Formats a value with exactly `places` decimal places.
     package static func decimal(_ value: Double, places: Int) -> String {
         guard value.isFinite, abs(value) < 1e9 else { return "?" }

@@ -28,7 +28,7 @@ struct ArchiveCoverage {
             var known: [Chain] = chains[log.keys.node] ?? []
             var index: Int? = log.origin == .continued ? known.lastIndex { $0.end == log.keys.start } : nil
             #if PLANTS
-            if Plant.isOn(.archiveHidesGap) { index = known.indices.last }
+            if InjectedBug.isEnabled(.archiveHidesGap) { index = known.indices.last }
             #endif
             if let index = index.take() {
                 known[index].end = log.end

@@ -37,7 +37,7 @@ struct ArchiveExpiry {
         for history in index.histories {
             horizons[history.id] = history.horizon(among: backups).map { $0 - ArchiveLog.leadMicroseconds }
             // A node may extend its log with the next upload, and does not store its definitions again.
-            for log in history.logs { ends[log.keys] = log.end + history.patienceMicroseconds }
+            for log in history.logs { ends[log.keys] = log.end + history.maximumLagMicroseconds }
         }
         return objects.filter { object in
             guard let keys = ArchiveKeys(object.key) else { return false }

@@ -7,7 +7,7 @@ import Primitives
 struct ArchiveGapWatch {
     private let context: BackupContext
     /// For each archive, the number of rounds until it may trigger another backup.
-    private var pauses: [UUID: Int64] = [:]
+    private var cooldownRounds: [UUID: Int64] = [:]
     private var failing: Set<UUID> = []
     /// For each archive, the newest backup as of the schedule's last success and the last expiry.
     private var newest: [UUID: (success: Int64?, expiry: UUID, base: BackupManifest?)] = [:]
@@ -27,13 +27,13 @@ struct ArchiveGapWatch {
     }
 
     private mutating func round() async {
-        pauses = pauses.compactMapValues { $0 > 1 ? $0 - 1 : nil }
+        cooldownRounds = cooldownRounds.compactMapValues { $0 > 1 ? $0 - 1 : nil }
         // The supervisor reports schedules that cannot be read.
         guard let metadata = context.metadata.current, context.runsSchedules(in: metadata),
             let schedules = try? metadata.schedules()
         else { return }
         newest = newest.filter { schedules.map(\.archiveID).contains($0.key) }
-        for schedule in schedules where schedule.isContinuous && pauses[schedule.archiveID] == nil {
+        for schedule in schedules where schedule.isContinuous && cooldownRounds[schedule.archiveID] == nil {
             do {
                 try await check(schedule, metadata)
                 failing.remove(schedule.archiveID)
@@ -59,7 +59,7 @@ struct ArchiveGapWatch {
             schedule.nextMicroseconds = now
             metadata.store(schedule)
         }
-        pauses[seen.archiveID] = BackupSchedule.retryMicroseconds / ArchiveGapWatch.periodMicroseconds
+        cooldownRounds[seen.archiveID] = BackupSchedule.retryMicroseconds / ArchiveGapWatch.periodMicroseconds
         context.log.warning(
             "The archive has a gap; taking a new base backup",
             metadata: ["schedule": "\(seen.name)", "reason": "\(reason)"])

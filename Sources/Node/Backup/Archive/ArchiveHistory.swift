@@ -38,7 +38,7 @@ struct ArchiveHistory {
     var scope: BackupScope { logs[0].scope }
 
     /// The maximum lag of a node that is uploading normally.
-    var patienceMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveBuffer.clockToleranceMicroseconds }
+    var maximumLagMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveBuffer.clockToleranceMicroseconds }
 
     /// Returns the start of the schedule's oldest backup. The archive before it can expire.
     func horizon(among backups: [BackupManifest]) -> Int64? {
@@ -64,12 +64,12 @@ struct ArchiveHistory {
     /// Whether some node was archiving shortly before `time` and has not uploaded up to it yet.
     func awaitsUpload(of time: Int64) -> Bool {
         Dictionary(logs.map { ($0.keys.node, $0.end) }, uniquingKeysWith: max).values
-            .contains { $0 < time && $0 >= time - patienceMicroseconds }
+            .contains { $0 < time && $0 >= time - maximumLagMicroseconds }
     }
 
     /// Whether a backup taken at `now` would be followed by a continuous archive, as far as is known.
     func isRunning(at now: Int64) -> Bool {
-        fault(at: now - patienceMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
+        fault(at: now - maximumLagMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
     }
 
     func firstGap(after base: BackupManifest, in wanted: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {

@@ -34,7 +34,7 @@ struct ArchivePlacement {
             let placement: Placement = try topology.placement(
                 forKeyspace: keyspace.name, replication: keyspace.replication)
             let groups: [Group] = placement.distinctSets.map {
-                Group(nodes: $0.natural.sorted(), needed: BackupCoverage.copiesNeeded(of: $0))
+                Group(nodes: $0.natural.sorted(), needed: BackupCoverage.replicasNeeded(of: $0))
             }
             var seen: Set<Group> = []
             return Keyspace(name: keyspace.name, groups: groups.filter { seen.insert($0).inserted })

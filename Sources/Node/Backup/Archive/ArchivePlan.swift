@@ -87,7 +87,7 @@ struct ArchivePlan: Sendable {
             let age: Int64 = repository.host.time.wallMicroseconds - time
             let index: ArchiveIndex = try await ArchiveIndex(repository, below: [cluster])
             let isEarly: Bool = index.histories.contains {
-                $0.scope.contains(scope) && age < $0.patienceMicroseconds && $0.awaitsUpload(of: time)
+                $0.scope.contains(scope) && age < $0.maximumLagMicroseconds && $0.awaitsUpload(of: time)
             }
             guard isEarly else { return index }
             try await repository.host.time.sleep(for: .seconds(1))

@@ -43,7 +43,7 @@ extension ArchiveHistory {
         for (index, (from, gap)) in windows.enumerated() {
             if gap.from > from { add(from, (gap.from - 1) / 1_000 * 1_000, gap: nil) }
             let end: Int64? = windows.dropFirst(index + 1).first.map { $0.from - 1 }
-            if end != nil || gap.isFinal || gap.from < now - patienceMicroseconds {
+            if end != nil || gap.isFinal || gap.from < now - maximumLagMicroseconds {
                 add(gap.from, end, gap: gap.reason)
             }
         }

@@ -96,7 +96,7 @@ final class ArchiveWriter: @unchecked Sendable {
             microseconds: max(context.now, drained + 1), epoch: Int(clamping: metadata.epoch),
             catalog: ArchiveKeys.digest(encoded), placement: ArchiveKeys.digest(placement))
         definitions.append(Definitions(version: version, catalog: encoded, placement: placement))
-        buffer.due.ring()
+        buffer.due.signal()
     }
 
     /// Starts uploading. Called once all shards write to the buffer.
@@ -105,14 +105,14 @@ final class ArchiveWriter: @unchecked Sendable {
         let loop: any Loop = context.host.loops[0]
         // The other half of the interval is left for the upload.
         let period: Duration = .microseconds(schedule.archiveIntervalMicroseconds / 2)
-        buffer.due.ring()
+        buffer.due.signal()
         work = context.host.background.run("archive writes", on: loop) { [self] in
             var timer: (any LoopTimer)?
             defer { timer?.cancel() }
             while true {
                 await buffer.due.wait()
                 timer?.cancel()
-                timer = loop.schedule(after: period) { [buffer] in buffer.due.ring() }
+                timer = loop.schedule(after: period) { [buffer] in buffer.due.signal() }
                 let isLast: Bool = isFinishing
                 do throws(CancellationError) { try await flush() } catch { return }
                 guard isLast else { continue }
@@ -130,7 +130,7 @@ final class ArchiveWriter: @unchecked Sendable {
         while gapNanoseconds < start {
             if archivedNanoseconds > end { return true }
             if .nanoseconds(time.monotonicNanoseconds &- end) > ArchiveWriter.finishTimeout { break }
-            buffer.due.ring()
+            buffer.due.signal()
             try await time.sleep(for: .milliseconds(100))
         }
         return false
@@ -140,7 +140,7 @@ final class ArchiveWriter: @unchecked Sendable {
     func finish() {
         guard !isFinishing, let work else { return }
         isFinishing = true
-        buffer.due.ring()
+        buffer.due.signal()
         _ = context.host.loops[0].schedule(after: ArchiveWriter.finishTimeout) { work.cancel() }
     }
 
@@ -158,7 +158,7 @@ final class ArchiveWriter: @unchecked Sendable {
         let versions: [Definitions] = definitions
         var lostFrom: Int64 = min(batch.lostFrom, definitionsLostFrom)
         #if PLANTS
-        if Plant.isOn(.archiveHidesGap) { lostFrom = .max }
+        if InjectedBug.isEnabled(.archiveHidesGap) { lostFrom = .max }
         #endif
         definitions = definitions.suffix(1)
         definitionsLostFrom = metadataFault == nil ? .max : drained
@@ -184,7 +184,7 @@ final class ArchiveWriter: @unchecked Sendable {
         let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
         let step: Int64 = abs(now - reading.microseconds - elapsed)
         if step > ArchiveBuffer.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
-        return context.coordination.parts.clock.data.standing.fault
+        return context.coordination.parts.clock.data.skew.fault
     }
 
     private func upload(

@@ -22,9 +22,9 @@ final class JobRun: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     /// The delays between attempts, in seconds. Together they outlast the restart of a node.
-    private static let pauses: [Int] = [1, 1, 2, 4, 8, 15, 30, 30, 30]
+    private static let retryDelaySeconds: [Int] = [1, 1, 2, 4, 8, 15, 30, 30, 30]
     /// How long a node that is considered up may fail to respond.
-    private static let silenceNanoseconds: UInt64 = 30_000_000_000
+    private static let responseTimeoutNanoseconds: UInt64 = 30_000_000_000
 
     init(_ job: BackupJob, _ context: BackupContext) {
         self.context = context
@@ -49,7 +49,7 @@ final class JobRun: Sendable {
 
     /// Retries until the job has finished, or until the task is cancelled because the node stops or the term has ended.
     func drive() async {
-        var pauses: ArraySlice<Int> = JobRun.pauses[...]
+        var pauses: ArraySlice<Int> = JobRun.retryDelaySeconds[...]
         while !Task.isCancelled {
             do {
                 return try await request.kind.drive(self, in: try await context.destinations.open(request.destination))
@@ -158,7 +158,7 @@ final class JobRun: Sendable {
                 if status.hasEnded { return status }
                 (request.input, heard) = (.null, time.monotonicNanoseconds)
             } catch {
-                if time.monotonicNanoseconds &- heard > JobRun.silenceNanoseconds {
+                if time.monotonicNanoseconds &- heard > JobRun.responseTimeoutNanoseconds {
                     return TaskStatus(failure: .unavailable("It does not take its task: \(error)."))
                 }
             }

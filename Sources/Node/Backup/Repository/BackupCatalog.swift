@@ -11,7 +11,7 @@ struct BackupCatalog: Hashable, Sendable {
     var access: AccessRules = AccessRules()
 
     init(of metadata: ClusterMetadata, scope: BackupScope) {
-        schema.keyspaces = metadata.schema.keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0.key) }
+        schema.keyspaces = metadata.schema.keyspaces.filter { !ClusterMetadata.builtInKeyspaces.contains($0.key) }
         for (_, log) in schema.changeFeeds { schema.keyspaces[log.keyspace]?.tables[log.name] = nil }
         access = metadata.access
         self = limited(to: scope)

@@ -13,7 +13,7 @@ struct BackupCoverage: Report {
         let placement: Placement = try topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
         var levels: [[RingRange]] = []
         for placed in placement.scanRanges {
-            for level in 0..<BackupCoverage.copiesNeeded(of: placed.replicas) {
+            for level in 0..<BackupCoverage.replicasNeeded(of: placed.replicas) {
                 if level == levels.count { levels.append([]) }
                 levels[level].append(placed.range)
             }
@@ -24,7 +24,7 @@ struct BackupCoverage: Report {
 
     /// A set of (n + 1) / 2 intersects every majority of n. Replicas that are gone may have been part of a quorum, so
     /// the replication factor is used if it exceeds their current number.
-    static func copiesNeeded(of replicas: ReplicaSet) -> Int {
+    static func replicasNeeded(of replicas: ReplicaSet) -> Int {
         let count: Int = replicas.natural.count
         return min(count, (max(count, replicas.strategy.totalFactor ?? 0) + 1) / 2)
     }

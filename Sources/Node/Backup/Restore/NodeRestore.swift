@@ -46,7 +46,7 @@ struct NodeRestore {
             try await context.engine.renewLossSalts(of: tables.map(\.definition).filter(\.isCounter).map(\.id))
         }
         for (table, id, tokens) in tables {
-            for (part, copy) in source.copies(of: id) {
+            for (part, copy) in source.replicas(of: id) {
                 let wanted: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
                 for file in copy.files where wanted.intersects(file.tokens) {
                     task.progress.expect(file.object.byteCount)
@@ -55,7 +55,7 @@ struct NodeRestore {
         }
         for (table, id, tokens) in tables {
             try source.requireCoverage(of: id, in: tokens, corrupt: ledger.corrupt)
-            for (part, copy) in source.copies(of: id) {
+            for (part, copy) in source.replicas(of: id) {
                 try await load(tokens, of: table.id, in: copy, from: part.node)
             }
         }
@@ -82,11 +82,11 @@ struct NodeRestore {
         while case let wanted = missing(tokens, of: table, in: copy, from: node), !wanted.isEmpty {
             let files: [BackupPart.File] = copy.files.filter { wanted.intersects($0.tokens) }
             do {
-                try await CopyDownload(task: task, table: table, wanted: wanted).load(files)
+                try await ReplicaDownload(task: task, table: table, wanted: wanted).load(files)
                 let before: TokenRanges = ledger.loaded[table]?[node] ?? TokenRanges.none
                 ledger.loaded[table, default: [:]][node] = before.union(wanted)
                 for file in files { ledger.downloadedByteCount &+= file.object.byteCount }
-            } catch let corrupt as CopyDownload.CorruptObject {
+            } catch let corrupt as ReplicaDownload.CorruptObject {
                 ledger.corrupt[corrupt.key] = corrupt.reason
                 try source.requireCoverage(of: copy.id, in: tokens, corrupt: ledger.corrupt)
             }

@@ -112,7 +112,7 @@ struct RestoreDriver {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
         warnings += source.contents.manifest.unstreamedWarnings + loads.warnings.sorted()
-        let files: [BackupPart.File] = staged.sources.values.flatMap(source.copies).flatMap(\.copy.files)
+        let files: [BackupPart.File] = staged.sources.values.flatMap(source.replicas).flatMap(\.copy.files)
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(
             message: "Restored the \(run.request.scope)\(name).", backup: source.contents.manifest.id,
@@ -143,26 +143,26 @@ struct RestoreDriver {
         {
             throw BackupError.invalid(
                 "The table \(table.keyspace).\(table.name) was created with COMPACT STORAGE, which needs formats "
-                    + "\(Formats.compactTables). The cluster writes \(metadata.formats): finish the upgrade first.")
+                    + "\(FormatVersion.compactTables). The cluster writes \(metadata.formats): finish the upgrade first.")
         }
         if metadata.formats < .transactionalModes,
             let table = staged.tables.first(where: { $0.options.transactionalMode != .off })
         {
             throw BackupError.invalid(
                 "The table \(table.keyspace).\(table.name) has a transactional_mode, which needs formats "
-                    + "\(Formats.transactionalModes). The cluster writes \(metadata.formats): finish the upgrade first."
+                    + "\(FormatVersion.transactionalModes). The cluster writes \(metadata.formats): finish the upgrade first."
             )
         }
         if metadata.formats < .textIndexes,
             let index = staged.tables.flatMap(\.indexes).first(where: \.index.isFullText)?.index
         {
             throw BackupError.invalid(
-                "The full-text index \(index.name) needs formats \(Formats.textIndexes). The cluster writes "
+                "The full-text index \(index.name) needs formats \(FormatVersion.textIndexes). The cluster writes "
                     + "\(metadata.formats): finish the upgrade first.")
         }
         if staged.schema.hasFunctions, metadata.formats < .userFunctions {
             throw BackupError.invalid(
-                "The backup has user-defined functions, which need formats \(Formats.userFunctions), and the cluster "
+                "The backup has user-defined functions, which need formats \(FormatVersion.userFunctions), and the cluster "
                     + "writes \(metadata.formats). See nodetool upgrade.")
         }
         var conflict: RestoredSchema.FunctionConflict = run.request.overwrites ? .replace : .refuse
@@ -189,7 +189,7 @@ struct RestoreDriver {
         // A later table with the name of a dropped view must not inherit its permissions.
         for view in live.sortedKeyspaces.flatMap(\.sortedTables)
         where view.isView && metadata.schema.table(view.keyspace, view.name)?.isView != true {
-            metadata.access.forget(.table(keyspace: view.keyspace, name: view.name))
+            metadata.access.revokeAll(.table(keyspace: view.keyspace, name: view.name))
         }
         metadata.access = try access(in: metadata).rules
     }

@@ -31,7 +31,7 @@ struct RestoreSource: Sendable {
     }
 
     /// Returns each node's backed-up replica of a table, given the table's ID in the backup.
-    func copies(of table: UUID) -> [(part: BackupPart, copy: BackupPart.Table)] {
+    func replicas(of table: UUID) -> [(part: BackupPart, copy: BackupPart.Table)] {
         guard archive?.usesBase(table) ?? true else { return [] }
         return contents.parts.compactMap { part in part.table(table).map { (part, $0) } }
     }

@@ -14,7 +14,7 @@ struct RestoredAccess {
         for (name, role) in saved.roles.sorted(by: { $0.key < $1.key }) {
             var role: Role = role
             let existing: Role? = live.roles[name]
-            role.madeEpoch = existing?.madeEpoch ?? epoch
+            role.creationEpoch = existing?.creationEpoch ?? epoch
             // A new cluster has one superuser, whose salted password hash never equals that of the backup.
             if let existing, existing != role, existing.isSuperuser, live.roles.count == 1, !overwrites {
                 let isUsed: Bool =

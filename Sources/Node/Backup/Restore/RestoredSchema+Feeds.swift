@@ -5,7 +5,7 @@ import DataModel
 /// Change logs are not backed up. A restored table gets a new feed, so that no reader continues across the restore.
 extension RestoredSchema {
     /// - Parameter merged: the cluster's schema with the restored tables.
-    func startingFeeds(in merged: Schema, formats: Formats, nowMicroseconds: Int64) -> Schema {
+    func startingFeeds(in merged: Schema, formats: FormatVersion, nowMicroseconds: Int64) -> Schema {
         if formats < .changeFeeds { return merged }
         var result: Schema = merged
         for table in tables where table.options.cdc {

@@ -36,7 +36,7 @@ extension RestoredSchema {
     }
 
     private static func checkNames(of keyspace: KeyspaceDefinition) throws {
-        if SchemaNames.localKeyspaces.union(ClusterMetadata.ownKeyspaces).contains(keyspace.name.lowercased()) {
+        if SchemaNames.localKeyspaces.union(ClusterMetadata.builtInKeyspaces).contains(keyspace.name.lowercased()) {
             throw BackupError.invalid("Nothing can be restored into the system keyspace \(keyspace.name).")
         }
         let tables: [(String, Int)] = keyspace.tables.keys.sorted().map { ($0, SchemaNames.maximumTableNameLength) }

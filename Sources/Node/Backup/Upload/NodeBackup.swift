@@ -38,14 +38,14 @@ struct NodeBackup {
         // A cancellation releases the hold early.
         try Task.checkCancellation()
         let ended: Int64 = context.now
-        let uploader: FileUploader = try await FileUploader(task, earlier: order.earlier)
+        let uploader: SSTableUploader = try await SSTableUploader(task, earlier: order.earlier)
         for file in waiting.flatMap(\.files) { uploader.expect(file) }
         var tables: [BackupPart.Table] = []
         var warnings: [String] = []
         var sent: Int = 0
         // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
-            let uploads: [FileUploader.Upload?] = try await context.map(captured.files, width: NodeBackup.uploadCount) {
+            let uploads: [SSTableUploader.Upload?] = try await context.map(captured.files, width: NodeBackup.uploadCount) {
                 try await uploader.store($0)
             }
             let corrupt: TokenRanges = TokenRanges(zip(captured.files, uploads).filter { $1 == nil }.map(\.0.tokens))
@@ -101,11 +101,11 @@ struct NodeBackup {
         else {
             throw BackupError.unavailable("The table \(table.keyspace).\(table.name) is being truncated or dropped.")
         }
-        let complete: TokenRanges = owned.subtracting(capture.lacking.union(missed))
+        let complete: TokenRanges = owned.subtracting(capture.incompleteRanges.union(missed))
         var files: [BackupCapture.File] = capture.files
         files.removeAll { !complete.intersects($0.tokens) }
         #if PLANTS
-        if Plant.isOn(.backupOmitsRange) { files.removeAll { $0.tokens.lowerBound.value < 0 } }
+        if InjectedBug.isEnabled(.backupOmitsRange) { files.removeAll { $0.tokens.lowerBound.value < 0 } }
         #endif
         return Captured(table: table, owned: owned, complete: complete, truncation: stamp, files: files)
     }

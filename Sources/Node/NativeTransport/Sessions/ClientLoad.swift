@@ -66,7 +66,7 @@ final class SessionLoad: @unchecked Sendable {
     private let nodeLimit: Int
     private let step: Int
     private(set) var byteCount = 0
-    private var shown = 0
+    private var publishedByteCount = 0
 
     private static let largestStep = 32 << 10
 
@@ -80,15 +80,15 @@ final class SessionLoad: @unchecked Sendable {
 
     func add(_ count: Int) {
         byteCount += count
-        let difference: Int = byteCount - shown
-        if difference > step || difference < -step { show() }
+        let difference: Int = byteCount - publishedByteCount
+        if difference > step || difference < -step { publish() }
     }
 
-    private func show() {
-        let difference: Int = byteCount - shown
+    private func publish() {
+        let difference: Int = byteCount - publishedByteCount
         address.count.add(difference, ordering: .relaxed)
         node.count.add(difference, ordering: .relaxed)
-        shown = byteCount
+        publishedByteCount = byteCount
     }
 
     /// Whether no more requests should be accepted. A connection with nothing in flight may always send one, so that a
@@ -100,7 +100,7 @@ final class SessionLoad: @unchecked Sendable {
 
     @inline(__always)
     private func exceeds(_ ofAddress: Int, _ ofNode: Int) -> Bool {
-        let hidden: Int = byteCount &- shown
+        let hidden: Int = byteCount &- publishedByteCount
         return address.count.load(ordering: .relaxed) &+ hidden > ofAddress
             || node.count.load(ordering: .relaxed) &+ hidden > ofNode
     }
@@ -108,6 +108,6 @@ final class SessionLoad: @unchecked Sendable {
     /// Subtracts this connection's bytes from the shared totals when it closes.
     func leave() {
         byteCount = 0
-        show()
+        publish()
     }
 }

@@ -15,7 +15,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     fileprivate enum End {
         case replied
         /// The request must take the general path.
-        case unfit
+        case needsGeneralPath
         case failed(CQLError)
     }
 
@@ -31,7 +31,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     /// The size of each shard's pool of reusable requests, and the capacity kept in each buffer.
     fileprivate static let kept: (count: Int, byteCount: Int) = (1_024, 4_096)
 
-    private var tag: WriteTag { WriteTag(bits: request.tag) }
+    private var tag: RequestTag { RequestTag(bits: request.tag) }
 
     /// Runs on the shard that owns the partition.
     ///
@@ -39,59 +39,59 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     fileprivate func run(_ trip: ForwardedTrip, until deadline: UInt64? = nil) {
         self.trip = trip
         let executor: ShardExecutor = trip.executor
-        guard let statement, let fast = executor.fastStatement(statement) else { return goBack(.unfit) }
+        guard let statement, let fast = executor.fastStatement(statement) else { return finish(.needsGeneralPath) }
         do {
             let outcome: FastOutcome =
                 fast.isRead
                 ? try executor.readFast(fast, request, observer: self, into: &reply)
                 : try executor.writeFast(fast, request, observer: self)
             switch outcome {
-            case .replied: goBack(.replied)
+            case .replied: finish(.replied)
             case .pending: break
-            case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { goBack(.replied) }
-            case .noRoom: waitForRoom(trip, until: deadline)
-            case .elsewhere, .notFast: goBack(.unfit)
+            case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { finish(.replied) }
+            case .noRoom: waitForSpace(trip, until: deadline)
+            case .elsewhere, .notFast: finish(.needsGeneralPath)
             }
         } catch {
-            goBack(.failed(StorageFailure.cqlError(error)))
+            finish(.failed(StorageFailure.cqlError(error)))
         }
     }
 
-    private func waitForRoom(_ trip: ForwardedTrip, until known: UInt64?) {
+    private func waitForSpace(_ trip: ForwardedTrip, until known: UInt64?) {
         let now: UInt64 = trip.executor.host.time.monotonicNanoseconds
-        let deadline: UInt64 = known ?? now &+ trip.patienceNanoseconds
-        guard now < deadline else { return goBack(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
-        trip.executor.store.backpressure.waitForTurn(byteCount: body.count, until: deadline) { [self] hasTurn in
+        let deadline: UInt64 = known ?? now &+ trip.admissionTimeoutNanoseconds
+        guard now < deadline else { return finish(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
+        trip.executor.store.backpressure.waitForAdmission(byteCount: body.count, until: deadline) { [self] hasTurn in
             trip.executor.store.attempt(hasTurn: hasTurn) { run(trip, until: deadline) }
         }
     }
 
-    func writeEnded(_: UInt64, _ end: WriteEnd) {
+    func writeEnded(_: UInt64, _ end: DurabilityOutcome) {
         switch end {
-        case .durable: goBack(.replied)
-        case .failed(let failure): goBack(.failed(StorageFailure.cqlError(failure)))
-        case .timedOut: goBack(.failed(tag.timeout))
+        case .durable: finish(.replied)
+        case .failed(let failure): finish(.failed(StorageFailure.cqlError(failure)))
+        case .timedOut: finish(.failed(tag.timeout))
         }
     }
 
     func coordinatedWriteEnded(_: UInt64, _ failure: (any Error)?) {
-        guard let failure else { return goBack(.replied) }
-        goBack(.failed(trip?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
+        guard let failure else { return finish(.replied) }
+        finish(.failed(trip?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
     }
 
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         switch end {
         case .agreed:
             reply.write(read.reply.unsafeBytes)
-            goBack(.replied)
-        case .unsettled: goBack(.unfit)
+            finish(.replied)
+        case .unsettled: finish(.needsGeneralPath)
         case .timedOut(let received, let required, let hasData):
-            goBack(
+            finish(
                 .failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData)))
         }
     }
 
-    private func goBack(_ end: End) {
+    private func finish(_ end: End) {
         self.end = end
         trip.take()?.add(self)
     }
@@ -103,7 +103,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 private final class ForwardedTrip: @unchecked Sendable {
     let executor: ShardExecutor
     /// How long a write waits for space. 0 if the client asked for overload errors instead.
-    let patienceNanoseconds: UInt64
+    let admissionTimeoutNanoseconds: UInt64
     private let session: Session
     private var done: [ForwardedRequest] = []
     private var isLeaving = true
@@ -111,7 +111,7 @@ private final class ForwardedTrip: @unchecked Sendable {
     init(_ session: Session, to executor: ShardExecutor) {
         self.session = session
         self.executor = executor
-        self.patienceNanoseconds = session.inFlight.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
+        self.admissionTimeoutNanoseconds = session.inFlight.throwsOnOverload ? 0 : ReplicaShard.admissionTimeoutNanoseconds
     }
 
     /// Reads that do not fit into the shard's time slice are returned unexecuted, since only the session knows whether
@@ -137,8 +137,8 @@ private final class ForwardedTrip: @unchecked Sendable {
         isLeaving = false
         guard !done.isEmpty || !putOff.isEmpty else { return }
         session.executor.loop.execute { [session, done, shard = executor.index] in
-            if !putOff.isEmpty { session.keep(putOff, for: shard) }
-            session.take(done)
+            if !putOff.isEmpty { session.requeue(putOff, for: shard) }
+            session.completeForwarded(done)
         }
         done = []
     }
@@ -168,12 +168,12 @@ extension Session {
     }
 
     /// Requeues deferred reads. They are sent again once the pending responses have mostly been sent.
-    fileprivate func keep(_ requests: [ForwardedRequest], for shard: Int) {
+    fileprivate func requeue(_ requests: [ForwardedRequest], for shard: Int) {
         if !isClosed { outgoing.requeue(requests, for: shard) }
     }
 
     /// Responds to the requests that a shard has returned.
-    fileprivate func take(_ requests: [ForwardedRequest]) {
+    fileprivate func completeForwarded(_ requests: [ForwardedRequest]) {
         for forwarded in requests {
             inFlight.end(byteCount: forwarded.body.count)
             if !isClosed { answer(forwarded) }
@@ -186,15 +186,15 @@ extension Session {
     }
 
     private func answer(_ forwarded: ForwardedRequest) {
-        let tag = WriteTag(bits: forwarded.request.tag)
+        let tag = RequestTag(bits: forwarded.request.tag)
         switch forwarded.end {
         case .replied:
             beginResult(tag.stream)
             if forwarded.kind == .read { output.write(forwarded.reply.unsafeBytes) } else { output.writeVoidResult() }
             frames.end(in: &output)
-            noteAnswer(forwarded.kind, tag)
+            recordResponse(forwarded.kind, tag)
         case .failed(let failure) where refuse(tag, failure, forwarded.kind): break
-        case .failed, .unfit: runCold(tag, forwarded.body.unsafeBytes)
+        case .failed, .needsGeneralPath: runCold(tag, forwarded.body.unsafeBytes)
         }
     }
 }

@@ -11,9 +11,9 @@ import Query
 struct RequestRun {
     private let session: Session
     private let header: FrameHeader
-    private let whole: [UInt8]
+    private let rawBody: [UInt8]
     private let version: ProtocolVersion
-    private let isDrawn: Bool
+    private let isSampled: Bool
 
     /// Adapts a session for the statement service.
     private struct Client: StatementClient {
@@ -24,9 +24,9 @@ struct RequestRun {
 
         /// An open session follows rule changes automatically. A closed one must be checked here.
         func confirmLogin() throws(CQLError) {
-            if session.loginState.isRevoked { throw Actor.anonymous }
+            if session.loginState.isRevoked { throw Principal.anonymous }
             guard session.isClosed, let earlier = session.loginState.login else { return }
-            guard let address else { throw Actor.anonymous }
+            guard let address else { throw Principal.anonymous }
             session.loginState.renew(try session.renewed(earlier, from: address))
         }
     }
@@ -35,9 +35,9 @@ struct RequestRun {
     init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], isDrawn: Bool) {
         self.session = session
         self.header = header
-        self.whole = body
+        self.rawBody = body
         self.version = session.version
-        self.isDrawn = isDrawn
+        self.isSampled = isDrawn
     }
 
     private var executor: ShardExecutor { session.executor }
@@ -48,8 +48,8 @@ struct RequestRun {
         let failure: CQLError? = await session.statements.run(running, for: client, beginningBy: latest) { run in
             let (body, payload) = try messageBody()
             let isAsked: Bool = header.flags.contains(.tracing)
-            let trace: RequestTrace? = run.beginTrace(isStored: isAsked || isDrawn, payload: payload)
-            reply = try await carryOut(body, &run)
+            let trace: RequestTrace? = run.beginTrace(isStored: isAsked || isSampled, payload: payload)
+            reply = try await dispatch(body, &run)
             if isAsked { reply.prefix.tracingID = trace?.id }
             reply.prefix.customPayload = payload
         }
@@ -59,16 +59,16 @@ struct RequestRun {
 
     /// Splits the message into its body and the custom payload (v4 and later), which is echoed to the client unchanged.
     private func messageBody() throws -> (body: [UInt8], payload: [String: [UInt8]?]) {
-        guard header.flags.contains(.customPayload) else { return (whole, [:]) }
-        let body: [UInt8] = try whole.withUnsafeBytes { bytes in
+        guard header.flags.contains(.customPayload) else { return (rawBody, [:]) }
+        let body: [UInt8] = try rawBody.withUnsafeBytes { bytes in
             [UInt8](try Envelope(header: header, body: bytes).requestBody())
         }
-        let all: [UInt8] = whole
+        let all: [UInt8] = rawBody
         var reader = ByteReader(all.span.bytes)
         return (body, try reader.readBytesMap())
     }
 
-    private func carryOut(_ body: [UInt8], _ run: inout StatementRun) async throws -> Reply {
+    private func dispatch(_ body: [UInt8], _ run: inout StatementRun) async throws -> Reply {
         switch header.opcode {
         case .query: return try await query(body, &run)
         case .prepare: return try await prepare(body, &run)

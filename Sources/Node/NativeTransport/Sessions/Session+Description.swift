@@ -19,7 +19,7 @@ extension Session {
         let encryption: String? = connection?.encryptionProtocol
         return ClientDescription(
             endpoint: NodeAddresses.endpoint(address), hostname: nil,
-            username: loginState.login?.actor.role ?? "anonymous",
+            username: loginState.login?.principal.role ?? "anonymous",
             connectionStage: loginState.isReady ? "ready" : loginState.isStarted ? "authenticating" : "establishing",
             protocolVersion: Int32(version.rawValue),
             options: loginState.startup.options, requestCount: requestCount, isEncrypted: encryption != nil,

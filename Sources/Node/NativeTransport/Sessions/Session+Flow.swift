@@ -30,12 +30,12 @@ extension Session {
             flush()
             noteActivity()
             pauseIfFull()
-            goOn()
+            resumeOrClose()
         }
     }
 
     /// Resumes reading, or closes the connection if the client sends no more and has all its responses.
-    func goOn() {
+    func resumeOrClose() {
         if outgoing.hasRequests, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
         switch flow.nextAction(inFlightCount: inFlight.count) {
         case .wait: break
@@ -69,12 +69,12 @@ extension Session {
         connection?.pauseReading()
         executor.loop.execute { [self] in
             flow.endYield()
-            goOn()
+            resumeOrClose()
         }
     }
 
     /// Permanently stops reading from the client, because the node is stopping.
-    func pauseForGood() {
+    func pausePermanently() {
         flow.stopReading()
         guard !flow.isPaused, !isClosed, let connection else { return }
         flow.pause()
@@ -82,9 +82,9 @@ extension Session {
     }
 
     /// Permanently stops reading from the client, and closes the connection once all responses are sent.
-    func leave() {
+    func closeWhenDrained() {
         flow.beginDraining()
-        pauseForGood()
+        pausePermanently()
         scheduleFlush()
     }
 
@@ -95,7 +95,7 @@ extension Session {
             return scheduleRetry()
         }
         flow.resume()
-        workThroughHeld()
+        processBufferedMessages()
         // The messages buffered in the splitter may have used up the capacity again.
         if !flow.isPaused { connection.resumeReading() }
     }
@@ -141,7 +141,7 @@ extension Session {
 /// The state of a pending hot path request, packed into 64 bits.
 ///
 ///     table (12 bits) · start (26) · statement (5) · text (1) · level (4) · stream (16)
-struct WriteTag {
+struct RequestTag {
     let bits: UInt64
 
     init(bits: UInt64) {
@@ -156,7 +156,7 @@ struct WriteTag {
         stream: Int16, consistency: Consistency, start nanoseconds: UInt64 = 0, slot: Int = 0, statement: Int = 0,
         isText: Bool = false
     ) {
-        let microseconds: UInt64 = nanoseconds / 1_000 & WriteTag.timeMask
+        let microseconds: UInt64 = nanoseconds / 1_000 & RequestTag.timeMask
         let low =
             UInt64(consistency.rawValue & 0x0F | (isText ? 0x10 : 0)) << 16 | UInt64(
                 truncatingIfNeeded: statement & 0x1F) << 21 | UInt64(UInt16(bitPattern: stream))
@@ -169,7 +169,7 @@ struct WriteTag {
     var slot: Int { Int(truncatingIfNeeded: bits >> 52) }
 
     func elapsedNanoseconds(_ now: UInt64) -> UInt64 {
-        ((now / 1_000) &- (bits >> 26)) & WriteTag.timeMask &* 1_000
+        ((now / 1_000) &- (bits >> 26)) & RequestTag.timeMask &* 1_000
     }
 
     var stream: Int16 { Int16(bitPattern: UInt16(truncatingIfNeeded: bits)) }

@@ -13,8 +13,8 @@ import Storage
 extension Session: DurabilityWaiter, FastObserver {
     /// Prefetches memory for the next requests. Returns the offset in `bytes` up to which it has looked ahead.
     @inline(never)
-    func expectRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
-        var ahead = RequestsAhead(splitter.envelopes(behind: used, in: bytes), version: version)
+    func prefetchRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
+        var ahead = RequestLookahead(splitter.envelopes(behind: used, in: bytes), version: version)
         if loginState.isReady { executor.expect(&ahead) }
         return used &+ ahead.offset
     }
@@ -22,7 +22,7 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Runs an EXECUTE or a QUERY: inline if it is simple, otherwise as a task.
     @inline(__always)
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
-        let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
+        let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         #if PLANTS
         if TestSwitches.skipsHotPath { return runCold(header, [UInt8](body), isDrawn: isDrawn) }
         #endif
@@ -57,7 +57,7 @@ extension Session: DurabilityWaiter, FastObserver {
         let isChanged: Bool =
             statement.isRead && version.hasResultMetadataID
             && !statement.prepared.isResult(span.bytes(of: decoded.resultMetadataID))
-        let tag = WriteTag(
+        let tag = RequestTag(
             stream: stream, consistency: decoded.parameters.consistency, start: clockNanoseconds, slot: statement.slot,
             statement: statement.number)
         return run(
@@ -83,7 +83,7 @@ extension Session: DurabilityWaiter, FastObserver {
         guard let statement = executor.fastStatement(text: text, keyspace: keyspace, &request) else { return false }
         let level: Consistency = decoded.parameters.consistency
         request.tag =
-            WriteTag(
+            RequestTag(
                 stream: stream, consistency: level, start: clockNanoseconds, slot: statement.slot,
                 statement: statement.number, isText: true
             ).bits
@@ -95,22 +95,22 @@ extension Session: DurabilityWaiter, FastObserver {
         if let login = loginState.login, !login.permits(statement.prepared) { return false }
         if inFlight.mustShed { return false }
         if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || loginState.login != nil { return false }
-        return executor.isGuarded ? runGuarded(statement, request) : carryOut(statement, request)
+        return executor.isGuarded ? runGuarded(statement, request) : perform(statement, request)
     }
 
     @inline(never)
     private func runGuarded(_ statement: FastStatement, _ request: FastRequest) -> Bool {
-        let tag: WriteTag = WriteTag(bits: request.tag)
+        let tag: RequestTag = RequestTag(bits: request.tag)
         do throws(CQLError) {
             guard try executor.admit(statement, request, loginState.login) else { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
-        if !carryOut(statement, request) { runCold(tag, request.body) }
+        if !perform(statement, request) { runCold(tag, request.body) }
         return true
     }
 
     @inline(__always)
-    private func carryOut(_ statement: FastStatement, _ request: FastRequest) -> Bool {
-        let tag = WriteTag(bits: request.tag)
+    private func perform(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+        let tag = RequestTag(bits: request.tag)
         // Count it as in flight first: a replicated write may complete within the call.
         inFlight.begin()
         let outcome: FastOutcome
@@ -126,11 +126,11 @@ extension Session: DurabilityWaiter, FastObserver {
         case .pending:
             if !statement.isRead, inFlight.isFull { pauseIfFull() }
             return true
-        case .replied: noteAnswer(.read, tag)
+        case .replied: recordResponse(.read, tag)
         case .written(let position):
             if replica.wait(for: position, self, tag: tag.bits) { return true }
             replyVoid(tag.stream)
-            noteAnswer(.write, tag)
+            recordResponse(.write, tag)
         case .elsewhere(let shard):
             executor.requests.forwardedCount &+= 1
             forward(statement, request, to: shard)
@@ -146,7 +146,7 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(__always)
     private func read(_ statement: FastStatement, _ request: FastRequest) throws -> FastOutcome {
         var outcome: FastOutcome = .notFast
-        beginResult(WriteTag(bits: request.tag).stream)
+        beginResult(RequestTag(bits: request.tag).stream)
         defer {
             if case .replied = outcome { frames.end(in: &output) } else { frames.abandon(in: &output) }
         }
@@ -156,14 +156,14 @@ extension Session: DurabilityWaiter, FastObserver {
 
     /// Responds with an error. For an invalid QUERY it returns false instead, so that the parser reports the error.
     @inline(never)
-    func refuse(_ tag: WriteTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
+    func refuse(_ tag: RequestTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
         if tag.isText, case .invalid = failure { return false }
         answer(failure, tag.stream, kind)
         return true
     }
 
     /// Moves a request from the hot path to the general path.
-    func runCold(_ tag: WriteTag, _ body: UnsafeRawBufferPointer) {
+    func runCold(_ tag: RequestTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
         let payload: [UInt8]? = payloads.isEmpty ? nil : payloads.remove(for: tag.stream)
         let whole: [UInt8] = (payload ?? []) + body
@@ -182,15 +182,15 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     /// Called when a hot path write has become durable, or has failed.
-    package func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    package func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         executor.loop.mustBeCurrent()
         inFlight.end()
         guard !isClosed else { return }
-        let tag = WriteTag(bits: tag)
+        let tag = RequestTag(bits: tag)
         switch end {
         case .durable:
             replyVoid(tag.stream)
-            noteAnswer(
+            recordResponse(
                 .write, tag, now: flushState == .scheduledAfterSync ? clockNanoseconds : time.monotonicNanoseconds)
             if flushState == .scheduledAfterSync { return }
             scheduleFlush()
@@ -207,12 +207,12 @@ extension Session: DurabilityWaiter, FastObserver {
         executor.loop.mustBeCurrent()
         inFlight.end()
         guard !isClosed else { return }
-        let tag = WriteTag(bits: tag)
+        let tag = RequestTag(bits: tag)
         if let failure {
             answer(executor.clientError(failure), tag.stream, .write)
         } else {
             replyVoid(tag.stream)
-            noteAnswer(.write, tag)
+            recordResponse(.write, tag)
         }
         scheduleFlush()
     }
@@ -221,17 +221,17 @@ extension Session: DurabilityWaiter, FastObserver {
     package func holds(byteCount: Int) { inFlight.load?.add(byteCount) }
 
     /// Called with the outcome of comparing a hot path row read with the other replicas.
-    package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
+    package func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         executor.loop.mustBeCurrent()
         inFlight.end()
         guard !isClosed else { return }
-        let tag = WriteTag(bits: read.tag)
+        let tag = RequestTag(bits: read.tag)
         switch end {
         case .agreed:
             beginResult(tag.stream)
             read.reply.withUnsafeBytes { output.write($0) }
             frames.end(in: &output)
-            noteAnswer(.read, tag)
+            recordResponse(.read, tag)
         case .unsettled:
             return runCold(tag, read.request.unsafeBytes)
         case .timedOut(let received, let required, let hasData):
@@ -246,11 +246,11 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Responds to a failed hot path request, and counts the failure.
     func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
         if !payloads.isEmpty { payloads.remove(for: stream) }
-        noteMishap(failure, kind)
+        recordFailure(failure, kind)
         answer(failure, stream)
     }
 
-    private func noteMishap(_ failure: CQLError, _ kind: RequestKind) {
+    private func recordFailure(_ failure: CQLError, _ kind: RequestKind) {
         if let mishap = RequestStatistics.Mishap(failure) { executor.requests.note(mishap, kind) }
     }
 
@@ -258,9 +258,9 @@ extension Session: DurabilityWaiter, FastObserver {
     ///
     /// Hot: one clock read per request.
     @inline(__always)
-    func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) { noteAnswer(kind, tag, now: time.monotonicNanoseconds) }
+    func recordResponse(_ kind: RequestKind, _ tag: RequestTag) { recordResponse(kind, tag, now: time.monotonicNanoseconds) }
 
-    private func noteAnswer(_ kind: RequestKind, _ tag: WriteTag, now: UInt64) {
+    private func recordResponse(_ kind: RequestKind, _ tag: RequestTag, now: UInt64) {
         let duration: UInt64 = tag.elapsedNanoseconds(now)
         executor.requests.noteStatement(isPrepared: !tag.isText)
         executor.requests.note(

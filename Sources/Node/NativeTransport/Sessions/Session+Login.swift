@@ -113,7 +113,7 @@ extension Session {
     ///
     /// - Returns: an error if the role has been dropped or locked out since its credentials were checked.
     private func enter(as role: String, with credential: LoginState.Credential) -> CQLError? {
-        guard let address = connection?.remoteAddress else { return Actor.anonymous }
+        guard let address = connection?.remoteAddress else { return Principal.anonymous }
         do throws(CQLError) {
             loginState.logIn(try statements.login(as: role, from: address), with: credential)
         } catch { return error }
@@ -124,19 +124,19 @@ extension Session {
     ///
     /// - Throws: if the role may no longer log in, or the client's credentials are no longer valid.
     func renewed(_ earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
-        guard loginState.credential.isValid(for: earlier, sessions.authenticator) else { throw Actor.anonymous }
+        guard loginState.credential.isValid(for: earlier, sessions.authenticator) else { throw Principal.anonymous }
         return try statements.login(after: earlier, from: address)
     }
 
     /// Applies changed access rules, and closes the session if its role may no longer log in.
-    func followRules() {
+    func applyAccessRules() {
         guard let earlier = loginState.login, let address = connection?.remoteAddress else { return }
         if let current = try? renewed(earlier, from: address) { return loginState.renew(current) }
         loginState.revoke()
-        let role: String = earlier.actor.role
+        let role: String = earlier.principal.role
         sessions.log.info(
             "Closing a connection because its role is no longer permitted to log in",
             metadata: ["client.address": "\(address)", "role": "\(role)"])
-        leave()
+        closeWhenDrained()
     }
 }

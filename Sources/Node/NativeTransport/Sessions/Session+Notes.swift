@@ -7,7 +7,7 @@ import Query
 /// Slow request records and server-pushed events.
 extension Session {
     /// Records a slow hot path request.
-    func noteSlow(_ kind: RequestKind, _ tag: WriteTag, _ duration: UInt64) {
+    func noteSlow(_ kind: RequestKind, _ tag: RequestTag, _ duration: UInt64) {
         let shape: String? = executor.shape(slot: tag.slot, number: tag.statement)
         statements.slowRequests?.note(
             shape ?? (kind == .read ? "a read of one partition" : "a write of one row"),
@@ -17,7 +17,7 @@ extension Session {
     }
 
     /// Sends an event to the client if it registered for it.
-    func tell(_ event: Event) {
+    func sendEvent(_ event: Event) {
         guard !isClosed, loginState.isReady, events.contains(event.type) else { return }
         frames.writeEvent(event, into: &output)
         scheduleFlush()

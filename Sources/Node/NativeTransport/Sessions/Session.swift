@@ -86,9 +86,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
                 break
             }
             if let envelope = splitter.nextUsual(bytes, &used) {
-                if used >= expected, used < bytes.count { expected = expectRequests(behind: used, in: bytes) }
+                if used >= expected, used < bytes.count { expected = prefetchRequests(behind: used, in: bytes) }
                 handle(envelope)
-            } else if !takeUnusual(bytes, &used) {
+            } else if !handleNextInput(bytes, &used) {
                 break
             }
             if output.count > SessionLimits.outputByteCount {
@@ -103,7 +103,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     /// Handles the next item of input, of any kind. Returns false if more bytes are needed.
     @inline(never)
-    private func takeUnusual(_ bytes: UnsafeRawBufferPointer, _ used: inout Int) -> Bool {
+    private func handleNextInput(_ bytes: UnsafeRawBufferPointer, _ used: inout Int) -> Bool {
         let rest = UnsafeRawBufferPointer(rebasing: bytes[used...])
         switch splitter.next(rest) {
         case .needMore(let consumed):
@@ -131,7 +131,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     /// Processes the messages that the splitter has already extracted from a compressed segment. The connection
     /// redelivers its own unconsumed bytes.
-    func workThroughHeld() {
+    func processBufferedMessages() {
         _ = received(UnsafeRawBufferPointer(start: nil, count: 0))
         isReading = false
         flush()
@@ -163,12 +163,12 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             if connection.unsentByteCount > limits.unsentByteCount { isTooMuch = true }
         }
         if isTooMuch { pauseIfFull() }
-        if flow.isInterrupted { goOn() }
+        if flow.isInterrupted { resumeOrClose() }
     }
 
     package func drained() {
         noteActivity()
-        goOn()
+        resumeOrClose()
     }
 
     package func closed(_ error: NetworkError?) {
@@ -246,7 +246,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         case .authResponse:
             try checkPassword(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         default:
-            let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
+            let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
             runCold(header, [UInt8](envelope.body), isDrawn: isDrawn)
         }
     }

@@ -111,19 +111,19 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         slowNanoseconds = statements.slowNanoseconds
     }
 
-    package func followRules() {
-        for session in all { session.followRules() }
+    package func applyAccessRules() {
+        for session in all { session.applyAccessRules() }
     }
 
-    package func tell(_ event: Event) {
-        for key in sessions.keys.sorted() { sessions[key]?.tell(event) }
+    package func broadcast(_ event: Event) {
+        for key in sessions.keys.sorted() { sessions[key]?.sendEvent(event) }
     }
 
     package var busyCount: Int { sessions.values.count { $0.inFlight.count > 0 } }
 
     /// Stops reading requests. Those already read still get a response.
     package func pauseAll() {
-        for key in sessions.keys.sorted() { sessions[key]?.pauseForGood() }
+        for key in sessions.keys.sorted() { sessions[key]?.pausePermanently() }
     }
 
     private func noteHistory(_ session: Session, _ address: SocketAddress) {

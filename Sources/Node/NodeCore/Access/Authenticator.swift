@@ -16,11 +16,11 @@ package final class Authenticator: Sendable {
     private let host: Host
     private let log: Logger
     private let datacenter: String
-    private let held = Mutex(AccessRules())
-    private let memory: Mutex<CredentialMemory>
+    private let currentRules = Mutex(AccessRules())
+    private let memory: Mutex<CredentialCache>
     private let attempts = Mutex(LoginAttempts())
     /// The password checks in progress, each with the logins that wait for its result.
-    private let checks = Mutex<[CredentialMemory.Key: [UnsafeContinuation<Check?, Never>]]>([:])
+    private let checks = Mutex<[CredentialCache.Key: [UnsafeContinuation<Check?, Never>]]>([:])
 
     /// The result of a password check.
     private enum Check {
@@ -33,20 +33,20 @@ package final class Authenticator: Sendable {
     private static let maximumByteCount = 1_024
 
     /// A dummy hash that is checked for unknown roles, so that timing does not reveal which roles exist.
-    private static let nobody = "$2a$10$......................0123456789abcdefghijklmnopqrstu"
+    private static let dummyHash = "$2a$10$......................0123456789abcdefghijklmnopqrstu"
 
     package init(_ options: AccessOptions, datacenter: String, on host: Host, _ log: Logger) {
         self.options = options
         self.datacenter = datacenter
         self.host = host
         self.log = log
-        self.memory = Mutex(CredentialMemory(host.entropy))
+        self.memory = Mutex(CredentialCache(host.entropy))
     }
 
     /// Replaces the access rules.
-    package func take(_ rules: AccessRules) { held.withLock { $0 = rules } }
+    package func apply(_ rules: AccessRules) { currentRules.withLock { $0 = rules } }
 
-    package var rules: AccessRules { held.withLock { $0 } }
+    package var rules: AccessRules { currentRules.withLock { $0 } }
 
     /// The numbers of successful and failed logins.
     package var counts: (succeeded: Int, failed: Int) { attempts.withLock { ($0.successCount, $0.failureCount) } }
@@ -77,7 +77,7 @@ package final class Authenticator: Sendable {
         }
         // The role's own spelling: `name` may be one that is only canonically equivalent.
         guard let refusal else { return role?.name ?? name }
-        tell(refusal, role?.name, address)
+        logRefusal(refusal, role?.name, address)
         try? await host.time.sleep(for: pause)
         throw refusal
     }
@@ -89,9 +89,9 @@ package final class Authenticator: Sendable {
         guard password.count <= Authenticator.maximumByteCount, name.utf8.count <= Authenticator.maximumByteCount else {
             return .wrong
         }
-        let hash: String = known ?? Authenticator.nobody
-        let key: CredentialMemory.Key = memory.withLock { $0.key(name, password, hash) }
-        if memory.withLock({ $0.knows(key, host.time.monotonicNanoseconds) }) { return .right }
+        let hash: String = known ?? Authenticator.dummyHash
+        let key: CredentialCache.Key = memory.withLock { $0.key(name, password, hash) }
+        if memory.withLock({ $0.contains(key, host.time.monotonicNanoseconds) }) { return .right }
         let others: Check? = await withUnsafeContinuation { continuation in
             let isFirst: Bool = checks.withLock { checks in
                 guard checks[key] != nil else {
@@ -162,8 +162,8 @@ package final class Authenticator: Sendable {
         }
         attempts.withLock { $0.count(succeeded: refusal == nil) }
         guard let role, refusal == nil else {
-            let error: CQLError = refusal ?? Actor.anonymous
-            tell(error, role?.name, address)
+            let error: CQLError = refusal ?? Principal.anonymous
+            logRefusal(error, role?.name, address)
             throw error
         }
         return role.name
@@ -177,20 +177,20 @@ package final class Authenticator: Sendable {
         if options.limitsDatacenters, !role.datacenters.isEmpty, !role.datacenters.contains(datacenter) {
             return .badCredentials(message: "You do not have access to this datacenter (\(datacenter))")
         }
-        if options.limitsNetworks, !rules.admits(role, from: address.host) {
+        if options.limitsNetworks, !rules.allowsLogin(role, from: address.host) {
             return .badCredentials(message: "You do not have access from this IP \(address.hostText)")
         }
         return nil
     }
 
     /// Returns the permissions of a logged-in role, or nil if the role no longer exists.
-    package func actor(_ role: String) -> Actor? {
+    package func principal(_ role: String) -> Principal? {
         let rules: AccessRules = self.rules
-        return rules.roles[role] == nil ? nil : Actor(role, rules, isChecked: options.isChecked)
+        return rules.roles[role] == nil ? nil : Principal(role, rules, isChecked: options.enforcesPermissions)
     }
 
     /// - Parameter role: nil for an unknown name, which is not logged because it may be a misplaced password.
-    private func tell(_ refusal: CQLError, _ role: String?, _ address: SocketAddress) {
+    private func logRefusal(_ refusal: CQLError, _ role: String?, _ address: SocketAddress) {
         guard let suppressed = attempts.withLock({ $0.limiter.admits(host.time.monotonicNanoseconds) }) else { return }
         var reason = "incorrect username or password"
         if let role, !refusal.message.hasPrefix("Provided") { reason = "\(refusal.message) (role \(role))" }
@@ -206,7 +206,7 @@ package final class Authenticator: Sendable {
 /// A cache of verified passwords, so that a driver with many connections costs one bcrypt hash.
 ///
 /// It stores only a digest keyed with a per-process secret, and only in memory.
-struct CredentialMemory {
+struct CredentialCache {
     /// Identifies a role and a password.
     struct Key: Hashable {
         let role: String
@@ -228,7 +228,7 @@ struct CredentialMemory {
         Key(role: role, digest: SHA2.digest256(secret + password + secret), hash: hash)
     }
 
-    func knows(_ key: Key, _ now: UInt64) -> Bool {
+    func contains(_ key: Key, _ now: UInt64) -> Bool {
         guard let entry = entries[key.role], entry.key.hash == key.hash, now < entry.endNanoseconds else {
             return false
         }
@@ -236,7 +236,7 @@ struct CredentialMemory {
     }
 
     mutating func keep(_ key: Key, until end: UInt64) {
-        if entries.count >= CredentialMemory.limit { entries.removeAll() }
+        if entries.count >= CredentialCache.limit { entries.removeAll() }
         entries[key.role] = (key, end)
     }
 }
@@ -253,10 +253,10 @@ struct LoginAttempts {
     static let addressLimit = 32
     static let limit = 512
     /// Some drivers time out after little more than 500 ms, and would report an unresponsive server instead.
-    private static let longestPause: Duration = .milliseconds(300)
-    private static let firstPause: Duration = .milliseconds(100)
+    private static let maximumDelay: Duration = .milliseconds(300)
+    private static let initialDelay: Duration = .milliseconds(100)
     /// An address's failure count resets after this long without a failure.
-    private static let memoryNanoseconds: UInt64 = 900_000_000_000
+    private static let failureWindowNanoseconds: UInt64 = 900_000_000_000
 
     private var addresses: [[UInt8]: Address] = [:]
     private var runningCount = 0
@@ -291,10 +291,10 @@ struct LoginAttempts {
     mutating func end(_ address: [UInt8], succeeded: Bool, now: UInt64) -> Duration {
         count(succeeded: succeeded)
         var own: Address = addresses[address] ?? Address()
-        if now &- own.lastFailureNanoseconds > LoginAttempts.memoryNanoseconds { own.failureCount = 0 }
+        if now &- own.lastFailureNanoseconds > LoginAttempts.failureWindowNanoseconds { own.failureCount = 0 }
         var pause: Duration = .zero
         if !succeeded {
-            pause = min(LoginAttempts.longestPause, LoginAttempts.firstPause * (1 << min(own.failureCount, 5)))
+            pause = min(LoginAttempts.maximumDelay, LoginAttempts.initialDelay * (1 << min(own.failureCount, 5)))
             own.failureCount += 1
             own.lastFailureNanoseconds = now
         }
@@ -310,7 +310,7 @@ struct LoginAttempts {
     private mutating func forgetOld(_ now: UInt64) {
         guard addresses.count > 10_000 else { return }
         addresses = addresses.filter {
-            $0.value.runningCount > 0 || now &- $0.value.lastFailureNanoseconds < LoginAttempts.memoryNanoseconds / 15
+            $0.value.runningCount > 0 || now &- $0.value.lastFailureNanoseconds < LoginAttempts.failureWindowNanoseconds / 15
         }
     }
 }

@@ -21,9 +21,9 @@ final class NodeAccess: Sendable {
 
     /// Returns once the old rules apply only to requests that are already running.
     func follow(_ rules: AccessRules) async {
-        authenticator.take(rules)
+        authenticator.apply(rules)
         #if PLANTS
-        if Plant.isOn(.confirmRulesEarly) {
+        if InjectedBug.isEnabled(.confirmRulesEarly) {
             for (shard, loop) in loops.enumerated() {
                 loop.execute { _ = loop.schedule(after: .milliseconds(300)) { self.followRules(on: shard) } }
             }
@@ -36,9 +36,9 @@ final class NodeAccess: Sendable {
     /// Closes the sessions of roles that may no longer log in, and applies the new rules to the rest.
     private func followRules(on shard: Int) {
         #if PLANTS
-        if Plant.isOn(.keepOldRights) { return }
+        if InjectedBug.isEnabled(.keepOldRights) { return }
         #endif
         statements[shard].forgetLogins()
-        sessions[shard].followRules()
+        sessions[shard].applyAccessRules()
     }
 }

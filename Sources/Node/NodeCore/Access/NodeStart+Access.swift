@@ -6,10 +6,10 @@ import Query
 extension NodeStart {
     /// Creates the initial superuser if needed, and warns about ports that allow unauthenticated access.
     func beginAccess(_ parts: Node.Parts) async throws {
-        try await FirstRole(
+        try await InitialSuperuser(
             configuration: configuration, metadata: parts.metadata, host: host, log: logs.logger("access")
         ).begin()
-        let reasons: [String] = parts.openDoors.sentences
+        let reasons: [String] = parts.unprotectedPorts.messages
         if reasons.isEmpty { return }
         log.warning(
             "This node accepts unauthenticated access",

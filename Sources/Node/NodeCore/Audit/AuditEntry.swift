@@ -46,7 +46,7 @@ package struct AuditEntry: Sendable {
     private var shownOperation: String {
         // Queries and DML do not define roles, so most entries need no scan for secrets.
         if kind.category == .query || kind.category == .dml { return operation }
-        return [StatementSecrets.hidden(operation), reason ?? ""].filter { !$0.isEmpty }.joined(separator: "; ")
+        return [StatementSecrets.redacted(operation), reason ?? ""].filter { !$0.isEmpty }.joined(separator: "; ")
     }
 
     /// Encodes the entry as a JSON object followed by a line feed.

@@ -12,14 +12,14 @@ import Query
 ///
 /// The options of an instance are fixed. When they change, `AuditSwitch` gives the shards a new instance.
 package final class AuditLog: Sendable {
-    private enum Place {
+    private enum AuditSink {
         case files(AuditQueue)
         case log(Logger)
         case nowhere
     }
 
     package let options: AuditOptions
-    private let place: Place
+    private let sink: AuditSink
     private let node: String
     private let host: Host
 
@@ -29,33 +29,33 @@ package final class AuditLog: Sendable {
         self.options = options
         self.node = node
         self.host = host
-        switch options.place {
+        switch options.destination {
         case .files:
             let files = AuditFiles(options, on: host.disk)
             try await files.open()
-            place = .files(AuditQueue(options, files, on: host, logs.logger("audit")))
+            sink = .files(AuditQueue(options, files, on: host, logs.logger("audit")))
         case .nodeLog:
             // Entries are written regardless of `log_level`.
             var log: Logger = logs.logger("audit")
             log.logLevel = .info
-            place = .log(log)
-        case .nowhere: place = .nowhere
+            sink = .log(log)
+        case .nowhere: sink = .nowhere
         }
     }
 
     /// Whether all requests must take the general path, where they are audited.
     package var wantsRequests: Bool {
-        if case .nowhere = place { return false }
+        if case .nowhere = sink { return false }
         return options.filter.admitsRequests
     }
 
     package var droppedCount: Int {
-        if case .files(let queue) = place { return queue.droppedCount }
+        if case .files(let queue) = sink { return queue.droppedCount }
         return 0
     }
 
     package func close() async {
-        if case .files(let queue) = place { await queue.close() }
+        if case .files(let queue) = sink { await queue.close() }
     }
 
     // MARK: Requests
@@ -99,7 +99,7 @@ package final class AuditLog: Sendable {
         var entry: AuditEntry = makeEntry(
             succeeded ? .loginSuccess : .loginError, role, address, succeeded ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE")
         entry.reason = reason
-        writeAtOnce(entry)
+        writeWithoutWaiting(entry)
     }
 
     /// Records an unauthorized attempt. Requests that fail with error code 0x2100 are recorded automatically.
@@ -109,14 +109,14 @@ package final class AuditLog: Sendable {
         var entry: AuditEntry = makeEntry(.unauthorizedAttempt, role, address, operation)
         entry.keyspace = keyspace
         entry.scope = scope
-        writeAtOnce(entry)
+        writeWithoutWaiting(entry)
     }
 
     /// Records a change requested through the admin port. Call it first, because the change may disable auditing.
     package func noteChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         let parameters: String = BackupParameter.redactedQuery(of: request).map { "\($0.name)=\($0.value)" }.joined(
             separator: "&")
-        writeAtOnce(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
+        writeWithoutWaiting(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
     }
 
     // MARK: Entries
@@ -130,14 +130,14 @@ package final class AuditLog: Sendable {
     }
 
     private func write(_ entry: AuditEntry) async {
-        guard case .files(let queue) = place else { return writeAtOnce(entry) }
+        guard case .files(let queue) = sink else { return writeWithoutWaiting(entry) }
         if options.filter.admits(entry) { await queue.add(entry.line(host: node)) }
     }
 
-    private func writeAtOnce(_ entry: AuditEntry) {
+    private func writeWithoutWaiting(_ entry: AuditEntry) {
         guard options.filter.admits(entry) else { return }
-        switch place {
-        case .files(let queue): queue.addAtOnce(entry.line(host: node))
+        switch sink {
+        case .files(let queue): queue.addWithoutWaiting(entry.line(host: node))
         case .log(let log): log.info("A request", metadata: entry.metadata(host: node))
         case .nowhere: break
         }

@@ -1,16 +1,16 @@
 /// The validated `audit_logging_options`: what is audited and where it is written.
 package struct AuditOptions: Sendable, Equatable {
-    package enum Place: Sendable {
+    package enum AuditDestination: Sendable {
         case files, nodeLog, nowhere
     }
 
     package let isEnabled: Bool
-    package let place: Place
+    package let destination: AuditDestination
     package let filter: AuditFilter
     package let directory: String
     let cycle: AuditCycle
     /// Whether requests block when the queue is full. Otherwise their entries are dropped.
-    let waitsForRoom: Bool
+    let blocksWhenFull: Bool
     let queueByteLimit: Int
     /// The limit on the total size of all files.
     let fileByteLimit: Int
@@ -20,7 +20,7 @@ package struct AuditOptions: Sendable, Equatable {
     /// - Throws: an error that names the key with an invalid value.
     package init(_ configuration: NodeConfiguration) throws(ConfigurationError) {
         isEnabled = configuration[.auditEnabled]
-        place =
+        destination =
             switch configuration[.auditLogger] {
             case "NodeLogAuditLogger": .nodeLog
             case "NoOpAuditLogger": .nowhere
@@ -37,7 +37,7 @@ package struct AuditOptions: Sendable, Equatable {
         let directory: String = configuration[.auditLogsDir]
         self.directory = directory.isEmpty ? configuration.dataDirectory + "/audit" : directory
         cycle = AuditCycle(rawValue: configuration[.auditRollCycle]) ?? .hourly
-        waitsForRoom = configuration[.auditBlock]
+        blocksWhenFull = configuration[.auditBlock]
         queueByteLimit = configuration[.auditMaxQueueWeight]
         fileByteLimit = configuration[.auditMaxLogSize]
         guard queueByteLimit > 0 else {

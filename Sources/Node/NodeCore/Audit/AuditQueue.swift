@@ -24,7 +24,7 @@ final class AuditQueue: Sendable {
     private let host: Host
     private let log: Logger
     private let byteLimit: Int
-    private let waitsForRoom: Bool
+    private let blocksWhenFull: Bool
 
     /// Lines are batched into writes of about this size.
     private static let blockByteCount = 1 << 20
@@ -35,7 +35,7 @@ final class AuditQueue: Sendable {
         self.host = host
         self.log = log
         self.byteLimit = options.queueByteLimit
-        self.waitsForRoom = options.waitsForRoom
+        self.blocksWhenFull = options.blocksWhenFull
     }
 
     /// The number of lines lost because the queue was full or the disk failed.
@@ -44,7 +44,7 @@ final class AuditQueue: Sendable {
     /// Enqueues a line. If the queue is full, waits for space or drops the line, depending on the options.
     func add(_ line: [UInt8]) async {
         while !admits(line, upTo: byteLimit) {
-            guard waitsForRoom else { return drop(1) }
+            guard blocksWhenFull else { return drop(1) }
             await withUnsafeContinuation { continuation in
                 let mayGoOn: Bool = state.withLock { state in
                     if state.byteCount < byteLimit || state.isEnding { return true }
@@ -57,8 +57,8 @@ final class AuditQueue: Sendable {
     }
 
     /// Enqueues a line for a caller that cannot wait. In blocking mode such lines may fill twice the limit.
-    func addAtOnce(_ line: [UInt8]) {
-        if !admits(line, upTo: waitsForRoom ? 2 * byteLimit : byteLimit) { drop(1) }
+    func addWithoutWaiting(_ line: [UInt8]) {
+        if !admits(line, upTo: blocksWhenFull ? 2 * byteLimit : byteLimit) { drop(1) }
     }
 
     private func admits(_ line: [UInt8], upTo limit: Int) -> Bool {

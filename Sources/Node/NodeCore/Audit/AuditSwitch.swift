@@ -31,7 +31,7 @@ package final class AuditSwitch: Sendable {
     /// Applies the audit options of a configuration.
     ///
     /// - Throws: if the options cannot be applied. Nothing has changed in that case.
-    package func take(_ configuration: NodeConfiguration) async throws {
+    package func configure(_ configuration: NodeConfiguration) async throws {
         let options = try AuditOptions(configuration)
         guard options.isEnabled else {
             if audit != nil { log.notice("Audit logging is disabled") }
@@ -48,7 +48,7 @@ package final class AuditSwitch: Sendable {
         log.notice(
             "Audit logging is enabled",
             metadata: [
-                "audit.directory": "\(options.place == .files ? options.directory : "")",
+                "audit.directory": "\(options.destination == .files ? options.directory : "")",
                 "audit.logger": "\(configuration[.auditLogger])",
             ])
     }

@@ -8,11 +8,11 @@ package import Query
 /// plan for the same role.
 package struct BackupCommands: Sendable {
     private let service: BackupService
-    private let actor: Actor?
-    private var rights: BackupRights { BackupRights(actor) }
+    private let actor: Principal?
+    private var rights: BackupAuthorizer { BackupAuthorizer(actor) }
 
     /// - Parameter actor: nil if authentication is disabled.
-    package init(_ service: BackupService, _ actor: Actor?) {
+    package init(_ service: BackupService, _ actor: Principal?) {
         self.service = service
         self.actor = actor
     }
@@ -91,11 +91,11 @@ package struct BackupCommands: Sendable {
     }
 
     package func jobs() async throws -> BackupRows {
-        await rows(of: try await service.listedJobs().filter { rights.sees($0.request.scope.written) })
+        await rows(of: try await service.listedJobs().filter { rights.mayList($0.request.scope.written) })
     }
 
     package func schedules() throws -> BackupRows {
-        BackupRows(try service.schedules().filter { rights.sees($0.scope.written) })
+        BackupRows(try service.schedules().filter { rights.mayList($0.scope.written) })
     }
 
     private func cancel(_ id: UUID) async throws {

@@ -16,7 +16,7 @@ package enum BackupParameter: String, Sendable {
         return request.query.map { parameter in
             let option: BackupStatement.Option? = BackupStatement.Option(rawValue: parameter.name)
             let isKnown: Bool = option != nil || BackupParameter(rawValue: parameter.name) != nil
-            if isKnown, !StatementSecrets.areIn(url: parameter.value) { return parameter }
+            if isKnown, !StatementSecrets.containsSecrets(url: parameter.value) { return parameter }
             return HTTPRequest.Parameter(parameter.name, StatementSecrets.mask)
         }
     }

@@ -8,7 +8,7 @@ import Query
 /// Jobs, backups or schedules, with the same columns in CQL and in JSON.
 package struct BackupRows: Sendable {
     private let columns: KeyValuePairs<String, CQLType>
-    private var rows: [[String: ViewValue?]] = []
+    private var rows: [[String: VirtualTableValue?]] = []
     var warnings: [String] = []
 
     init(_ jobs: [(BackupJob, BackupProgress)]) {
@@ -26,7 +26,7 @@ package struct BackupRows: Sendable {
                 "id": .uuid(job.id), "kind": .text(request.kind.rawValue), "scope": hasScope ? .text(scope) : nil,
                 "destination": .text(request.destination.description), "state": .text(job.state.rawValue),
                 "started": Self.time(job.createdMicroseconds), "ended": Self.time(job.endedMicroseconds),
-                "backup": job.outcome.backup.map(ViewValue.uuid), "transferred_bytes": .bigint(progress.doneByteCount),
+                "backup": job.outcome.backup.map(VirtualTableValue.uuid), "transferred_bytes": .bigint(progress.doneByteCount),
                 "total_bytes": .bigint(job.hasEnded ? job.outcome.byteCount : progress.totalByteCount),
                 "message": .text(notes.joined(separator: " ")),
             ])
@@ -41,7 +41,7 @@ package struct BackupRows: Sendable {
         for backup in listing.backups {
             rows.append([
                 "id": .uuid(backup.id), "kind": .text("backup"), "cluster": .text(backup.clusterName),
-                "scope": .text(backup.scope.description), "schedule": backup.schedule.map(ViewValue.text),
+                "scope": .text(backup.scope.description), "schedule": backup.schedule.map(VirtualTableValue.text),
                 "started": Self.time(backup.beganMicroseconds), "ended": Self.time(backup.endedMicroseconds),
                 "transferred_bytes": .bigint(backup.sentByteCount), "total_bytes": .bigint(backup.byteCount),
                 "message": .text(backup.warnings.joined(separator: " ")),
@@ -50,7 +50,7 @@ package struct BackupRows: Sendable {
         for span in listing.spans {
             let cluster: String? = listing.backups.first { $0.clusterID == span.clusterID }?.clusterName
             rows.append([
-                "kind": .text(span.gap == nil ? "restorable" : "gap"), "cluster": cluster.map(ViewValue.text),
+                "kind": .text(span.gap == nil ? "restorable" : "gap"), "cluster": cluster.map(VirtualTableValue.text),
                 "scope": .text(span.scope.description), "schedule": .text(span.schedule),
                 "started": Self.time(span.fromMicroseconds), "ended": Self.time(span.toMicroseconds),
                 "message": .text(span.gap ?? ""),
@@ -76,7 +76,7 @@ package struct BackupRows: Sendable {
                 "bytes_per_second": schedule.bytesPerSecond > 0 ? .bigint(schedule.bytesPerSecond) : nil,
                 "last_success": Self.time(schedule.lastSuccessMicroseconds),
                 "next_backup": Self.time(schedule.nextMicroseconds),
-                "last_failure": schedule.lastFailure.map(ViewValue.text),
+                "last_failure": schedule.lastFailure.map(VirtualTableValue.text),
             ])
         }
     }
@@ -97,7 +97,7 @@ package struct BackupRows: Sendable {
             })
     }
 
-    private static func json(_ value: ViewValue?) -> JSONValue {
+    private static func json(_ value: VirtualTableValue?) -> JSONValue {
         switch value {
         case .text(let text)?: .string(text)
         case .uuid(let id)?: .string(id.description)
@@ -108,10 +108,10 @@ package struct BackupRows: Sendable {
         }
     }
 
-    private static func time(_ microseconds: Int64?) -> ViewValue? { microseconds.map { .timestamp($0 / 1_000) } }
+    private static func time(_ microseconds: Int64?) -> VirtualTableValue? { microseconds.map { .timestamp($0 / 1_000) } }
 
     /// Formats a duration in the largest unit that represents it exactly.
-    private static func duration(_ microseconds: Int64) -> ViewValue {
+    private static func duration(_ microseconds: Int64) -> VirtualTableValue {
         for unit in ["d", "h", "m", "s", "ms"] {
             guard let size = SettingText.duration("1" + unit), microseconds.isMultiple(of: size / 1_000) else {
                 continue

@@ -39,9 +39,9 @@ package protocol ClientSessions: AnyObject, Sendable {
     /// Picks up a change to the audit options or slow request threshold of the shard's service.
     func follow(_ statements: StatementService)
     /// Sends an event to the clients that registered for it.
-    func tell(_ event: Event)
+    func broadcast(_ event: Event)
     /// Applies changed roles and permissions, and ends the sessions of roles that may no longer log in.
-    func followRules()
+    func applyAccessRules()
     func forgetHistory()
     /// Stops reading requests. Those already read still get a response.
     func pauseAll()

@@ -6,7 +6,7 @@ extension Node.Parts {
     private static let finishTimeout: Duration = .milliseconds(500)
 
     /// Stops reading requests, waits for those in flight, and closes all client connections.
-    package func letClientsFinish() async {
+    package func drainClients() async {
         onSessions { $0.pauseAll() }
         let deadline = Deadline(Node.Parts.finishTimeout, host.time)
         while !deadline.hasPassed(host.time) {

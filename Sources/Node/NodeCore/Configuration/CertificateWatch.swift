@@ -18,48 +18,48 @@ struct CertificateWatch: Sendable {
 
     /// Starts the background task. Returns nil if the node has no certificates.
     func begin() -> (any BackgroundWork)? {
-        if certificates.ends.isEmpty { return nil }
+        if certificates.expiries.isEmpty { return nil }
         return host.background.run("look at certificates", on: host.loops[0]) {
-            var news = CertificateNews()
+            var news = CertificateLogPolicy()
             while true {
-                for end in certificates.ends {
-                    tell(news.ends(end, at: host.time.wallMicroseconds / 1_000_000), of: end)
+                for end in certificates.expiries {
+                    report(news.checkExpiry(end, at: host.time.wallMicroseconds / 1_000_000), of: end)
                 }
                 do throws(CancellationError) {
                     try await host.time.sleep(for: CertificateWatch.interval)
                 } catch { return }
-                for (end, change) in await certificates.look() { tell(news.changed(change, of: end.port), of: end) }
+                for (end, change) in await certificates.reloadChanged() { report(news.changed(change, of: end.port), of: end) }
             }
         }
     }
 
-    private func tell(_ message: CertificateNews.Message?, of end: NodeCertificates.End) {
+    private func report(_ message: CertificateLogPolicy.Message?, of end: NodeCertificates.CertificateExpiry) {
         var metadata: Logger.Metadata = [
             "port": "\(end.port)", "setting": "\(end.setting)", "end.date": "\(CivilDate.text(ofSeconds: end.seconds))",
         ]
         switch message {
         case nil: break
-        case .taken: log.notice("Reloaded changed certificates; new connections will use them", metadata: metadata)
+        case .reloaded: log.notice("Reloaded changed certificates; new connections will use them", metadata: metadata)
         case .unusable(let reason):
             metadata["reason"] = "\(reason)"
             log.warning(
                 "Cannot load the certificate files; the previous certificate remains in use", metadata: metadata)
-        case .endsSoon:
+        case .expiresSoon:
             log.warning(
                 "A certificate expires soon; the node will not start with an expired certificate", metadata: metadata)
-        case .hasEnded:
+        case .expired:
             log.error("A certificate has expired; peers that verify it can no longer connect", metadata: metadata)
         }
     }
 }
 
 /// Decides which certificate events to log, and how often.
-struct CertificateNews {
+struct CertificateLogPolicy {
     enum Message: Equatable {
-        case taken
+        case reloaded
         case unusable(String)
-        case endsSoon
-        case hasEnded
+        case expiresSoon
+        case expired
     }
 
     /// How long before expiry the warnings start, and the interval between them, in seconds.
@@ -75,7 +75,7 @@ struct CertificateNews {
     mutating func changed(_ change: NodeCertificates.Change, of port: SecuredPort) -> Message? {
         guard case .unusable(let reason) = change else {
             failures[port] = nil
-            if case .taken = change { return .taken }
+            if case .reloaded = change { return .reloaded }
             return nil
         }
         failures[port, default: 0] += 1
@@ -83,12 +83,12 @@ struct CertificateNews {
     }
 
     /// - Parameter now: seconds since the Unix epoch.
-    mutating func ends(_ end: NodeCertificates.End, at now: Int64) -> Message? {
-        guard end.seconds - now < CertificateNews.warningSeconds else { return nil }
-        if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateNews.warningInterval {
+    mutating func checkExpiry(_ end: NodeCertificates.CertificateExpiry, at now: Int64) -> Message? {
+        guard end.seconds - now < CertificateLogPolicy.warningSeconds else { return nil }
+        if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateLogPolicy.warningInterval {
             return nil
         }
         warnings[end.port] = (end.seconds, now)
-        return end.seconds < now ? .hasEnded : .endsSoon
+        return end.seconds < now ? .expired : .expiresSoon
     }
 }

@@ -11,10 +11,10 @@ final class ClientCertificateRules: Sendable {
     private let warningSeconds: Int64
     private let time: any TimeSource
     private let log: Logger
-    private let told = Mutex(Told())
+    private let loggedNames = Mutex(LoggedNames())
 
     /// The certificate names that have been logged today.
-    private struct Told {
+    private struct LoggedNames {
         var day: Int64 = 0
         var names: Set<String> = []
     }
@@ -33,22 +33,22 @@ final class ClientCertificateRules: Sendable {
     func objection(to certificate: PeerCertificate, from address: SocketAddress) -> SecurityFault? {
         let wholeSeconds: Int64 = certificate.endSeconds - certificate.beginSeconds
         if longestSeconds > 0, wholeSeconds > longestSeconds {
-            tell("Rejected a client: the validity period of its certificate is too long", certificate, address)
+            warn("Rejected a client: the validity period of its certificate is too long", certificate, address)
             return .refusedPeer("its validity period exceeds max_certificate_validity_period")
         }
         // Do not warn about certificates whose whole lifetime is below the threshold: they are renewed automatically.
         let leftSeconds: Int64 = certificate.endSeconds - time.wallMicroseconds / 1_000_000
         if leftSeconds < warningSeconds, wholeSeconds > warningSeconds {
-            tell("A client certificate expires soon", certificate, address)
+            warn("A client certificate expires soon", certificate, address)
         }
         return nil
     }
 
-    private func tell(_ message: Logger.Message, _ certificate: PeerCertificate, _ address: SocketAddress) {
+    private func warn(_ message: Logger.Message, _ certificate: PeerCertificate, _ address: SocketAddress) {
         let name: String = certificate.uris.first ?? certificate.commonName ?? address.hostText
         let day: Int64 = time.wallMicroseconds / 86_400_000_000
-        let isNews: Bool = told.withLock { told in
-            if told.day != day { told = Told(day: day) }
+        let isNews: Bool = loggedNames.withLock { told in
+            if told.day != day { told = LoggedNames(day: day) }
             return told.names.count < ClientCertificateRules.nameLimit && told.names.insert(name).inserted
         }
         guard isNews else { return }

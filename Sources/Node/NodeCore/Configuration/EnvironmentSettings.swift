@@ -21,12 +21,12 @@ package struct EnvironmentSettings: Sendable {
     ///
     /// - Returns: notices about variables that seem intended for the node but have no effect.
     /// - Throws: an error with one message per invalid value.
-    package func take(into configuration: inout NodeConfiguration) throws(ConfigurationError) -> [String] {
+    package func load(into configuration: inout NodeConfiguration) throws(ConfigurationError) -> [String] {
         var faults: [String] = []
         var notices: [String] = []
         if let (_, value) = variables.first(where: { $0.name == EnvironmentSettings.switchName }) {
             switch SettingText.boolean(value) {
-            case true?: takeCassandraNames(into: &configuration, &faults, &notices)
+            case true?: loadCassandraNames(into: &configuration, &faults, &notices)
             case false?: break
             case nil:
                 faults.append(
@@ -95,7 +95,7 @@ package struct EnvironmentSettings: Sendable {
         ("JVM_OPTS", "there is no JVM"), ("JVM_EXTRA_OPTS", "there is no JVM"),
     ]
 
-    private func takeCassandraNames(
+    private func loadCassandraNames(
         into configuration: inout NodeConfiguration, _ faults: inout [String], _ notices: inout [String]
     ) {
         for (name, settings) in EnvironmentSettings.cassandraNames {

@@ -25,7 +25,7 @@ package final class NodeCertificates: Sendable {
     package typealias Reading = @Sendable () async throws -> Files
 
     /// The expiry of a port's certificate.
-    package struct End: Equatable, Sendable {
+    package struct CertificateExpiry: Equatable, Sendable {
         package let port: SecuredPort
         /// The setting that names the certificate file.
         let setting: String
@@ -37,7 +37,7 @@ package final class NodeCertificates: Sendable {
     enum Change: Sendable {
         case none
         /// The files changed and are now in use.
-        case taken
+        case reloaded
         /// The new files are unusable for the given reason, so the old ones stay in use.
         case unusable(String)
     }
@@ -50,7 +50,7 @@ package final class NodeCertificates: Sendable {
         var digest: [UInt8]
 
         /// Applies to new connections only.
-        mutating func take(_ files: Files, _ renewed: [any TransportSecurity]) {
+        mutating func install(_ files: Files, _ renewed: [any TransportSecurity]) {
             for (security, other) in zip(securities, renewed) { security.replace(with: other) }
             digest = files.digest
         }
@@ -61,7 +61,7 @@ package final class NodeCertificates: Sendable {
     package init() {}
 
     /// Loads a port's files for the first time, and keeps `read` for later reloads.
-    package func first(
+    package func register(
         _ port: SecuredPort, _ setting: String, _ read: @escaping Reading
     ) async throws -> [any TransportSecurity] {
         let files: Files = try await read()
@@ -84,34 +84,34 @@ package final class NodeCertificates: Sendable {
         }
         // Ports are only ever appended, so the indexes are still valid.
         ports.withLock { ports in
-            for (index, new) in renewed.enumerated() { ports[index].take(new.files, new.securities) }
+            for (index, new) in renewed.enumerated() { ports[index].install(new.files, new.securities) }
         }
         return !known.isEmpty
     }
 
     /// Reloads the files that have changed and are usable, independently for each port.
-    func look() async -> [(end: End, change: Change)] {
-        var found: [(end: End, change: Change)] = []
+    func reloadChanged() async -> [(end: CertificateExpiry, change: Change)] {
+        var found: [(end: CertificateExpiry, change: Change)] = []
         for (index, port) in ports.withLock({ $0 }).enumerated() {
             var change: Change = .none
             do {
                 let files: Files = try await port.read()
                 if files.digest != port.digest {
                     let renewed: [any TransportSecurity] = try await files.prepare()
-                    ports.withLock { $0[index].take(files, renewed) }
-                    change = .taken
+                    ports.withLock { $0[index].install(files, renewed) }
+                    change = .reloaded
                 }
             } catch { change = .unusable("\(error)") }
-            guard let end = NodeCertificates.end(of: port) else { continue }
+            guard let end = NodeCertificates.expiry(of: port) else { continue }
             found.append((end, change))
         }
         return found
     }
 
     /// The expiry times of the certificates in use.
-    package var ends: [End] { ports.withLock { $0 }.compactMap(NodeCertificates.end) }
+    package var expiries: [CertificateExpiry] { ports.withLock { $0 }.compactMap(NodeCertificates.expiry) }
 
-    private static func end(of port: Port) -> End? {
-        port.securities.first?.endSeconds.map { End(port: port.port, setting: port.setting, seconds: $0) }
+    private static func expiry(of port: Port) -> CertificateExpiry? {
+        port.securities.first?.endSeconds.map { CertificateExpiry(port: port.port, setting: port.setting, seconds: $0) }
     }
 }

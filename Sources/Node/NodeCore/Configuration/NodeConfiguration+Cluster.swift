@@ -90,13 +90,13 @@ package enum NodeAddresses {
         var seeds: [SeedEntry] = []
         for entry in text.split(separator: ",") {
             let trimmed: String = String(entry.filter { $0 != " " })
-            if !trimmed.isEmpty { seeds.append(try place(trimmed, standardPort)) }
+            if !trimmed.isEmpty { seeds.append(try parseSeed(trimmed, standardPort)) }
         }
         return seeds
     }
 
     /// Parses `name`, `name:port`, `[IPv6]:port` or a bare IPv6 address.
-    private static func place(_ text: String, _ standardPort: Int) throws(ConfigurationError) -> SeedEntry {
+    private static func parseSeed(_ text: String, _ standardPort: Int) throws(ConfigurationError) -> SeedEntry {
         let refusal = ConfigurationError("Invalid entry \"\(text)\" for setting seeds: expected host or host:port.")
         if text.hasPrefix("[") {
             guard let end = text.firstIndex(of: "]") else { throw refusal }

@@ -29,7 +29,7 @@ extension NodeConfiguration {
             }
         }
         for kind in RateLimits.Kind.allCases {
-            if self[kind.keys.limit] > 0 { settings.rates.standard[kind] = self[kind.keys.limit] }
+            if self[kind.keys.limit] > 0 { settings.rates.defaults[kind] = self[kind.keys.limit] }
             settings.rates.overrides[kind] = try overrides(kind)
         }
         settings.allowsDropCompactStorage = self[.dropCompactStorageEnabled]

@@ -8,25 +8,25 @@ package import Storage
 package struct NodeConfiguration: Sendable {
     private var values: [String: String] = [:]
     /// The newest format version that the node supports. Lower than `.newest` only to simulate an earlier release.
-    package var formats: Formats = .newest
+    package var formats: FormatVersion = .newest
 
     package init() {
-        for setting in Settings.all { values[setting.name] = setting.standard }
+        for setting in Settings.all { values[setting.name] = setting.defaultValue }
     }
 
     /// Sets a value from the configuration file or the command line.
     ///
     /// - Throws: an error that suggests the nearest key for an unknown one, or states the expected format of the value.
     package mutating func set(_ given: String, _ text: String) throws(ConfigurationError) {
-        let name: String = Settings.current(given)
+        let name: String = Settings.canonicalName(given)
         guard let setting = Settings.named(name) else {
             if let advice = Settings.advice(on: name) {
                 throw ConfigurationError("There is no setting \(name): \(advice)")
             }
-            throw ConfigurationError("Unknown setting \(name).\(Settings.question(on: name))")
+            throw ConfigurationError("Unknown setting \(name).\(Settings.suggestion(on: name))")
         }
         guard let value = setting.value(of: text) else {
-            throw ConfigurationError("Invalid value \"\(text)\" for setting \(name): expected \(setting.wanted).")
+            throw ConfigurationError("Invalid value \"\(text)\" for setting \(name): expected \(setting.expectedFormat).")
         }
         if setting == .defaultCompaction { _ = try NodeConfiguration.compaction(value) }
         if setting == .backupDestinations { _ = try NodeConfiguration.backupDestinations(value) }
@@ -52,7 +52,7 @@ package struct NodeConfiguration: Sendable {
     ///
     /// - Throws: if the list has several values and the setting accepts only one.
     package mutating func set(_ name: String, list: [String]) throws(ConfigurationError) {
-        if list.count > 1, Settings.named(name) != nil, !Settings.takingSeveral.contains(name) {
+        if list.count > 1, Settings.named(name) != nil, !Settings.listSettings.contains(name) {
             let given: String = list.joined(separator: ", ")
             let quoted: String = Settings.isSecret(name, value: given) ? "" : ": " + given
             throw ConfigurationError("The setting \(name) takes one value, and the file has \(list.count)\(quoted).")

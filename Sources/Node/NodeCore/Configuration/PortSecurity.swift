@@ -22,7 +22,7 @@ package struct PortSecurity {
     package func admin() async throws -> (any TransportSecurity)? {
         let keys = Keys.admin
         if configuration[keys.certificate].isEmpty, configuration[keys.key].isEmpty { return nil }
-        return try await certificates.first(.admin, keys.certificate.name) {
+        return try await certificates.register(.admin, keys.certificate.name) {
             let security: ServerSecurity = try await server(keys)
             return files(of: security) { [try await prepare(security, keys)] }
         }[0]
@@ -39,7 +39,7 @@ package struct PortSecurity {
         }
         let keys = Keys.client
         let rules = ClientCertificateRules(configuration, host.time, log)
-        return try await certificates.first(.clients, keys.certificate.name) {
+        return try await certificates.register(.clients, keys.certificate.name) {
             var security: ServerSecurity = try await server(keys, isOptional)
             security.objection = { rules.objection(to: $0, from: $1) }
             return files(of: security) { [security] in [try await prepare(security, keys)] }
@@ -58,22 +58,22 @@ package struct PortSecurity {
         }
         // Peers in the same rack or datacenter may use plaintext, and their location is known only after the handshake.
         let takesBoth: Bool = isOptional || encryption != .all
-        let made: [any TransportSecurity] = try await certificates.first(.nodes, keys.certificate.name) {
+        let made: [any TransportSecurity] = try await certificates.register(.nodes, keys.certificate.name) {
             let listening: ServerSecurity = try await server(keys, takesBoth)
             return files(of: listening) {
-                [try await prepare(listening, keys), try await calling(listening, keys)]
+                [try await prepare(listening, keys), try await outboundSecurity(listening, keys)]
             }
         }
         var settings: MessageSettings = plain
         settings.encryption = encryption
-        settings.takesPlain = isOptional
-        settings.listeningSecurity = made[0]
-        if encryption != .none { settings.callingSecurity = made[1] }
+        settings.acceptsPlaintext = isOptional
+        settings.inboundSecurity = made[0]
+        if encryption != .none { settings.outboundSecurity = made[1] }
         return settings
     }
 
     /// Builds the TLS context for outbound internode connections.
-    private func calling(_ listening: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
+    private func outboundSecurity(_ listening: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
         var security = ClientSecurity()
         security.identity = listening.identity
         security.trusted = listening.trusted
@@ -83,7 +83,7 @@ package struct PortSecurity {
             return try await host.network.prepare(security)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
-            throw ConfigurationError(sentence(fault, keys))
+            throw ConfigurationError(message(fault, keys))
         }
     }
 
@@ -149,11 +149,11 @@ package struct PortSecurity {
             return try await host.network.prepare(security)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
-            throw ConfigurationError(sentence(fault, keys))
+            throw ConfigurationError(message(fault, keys))
         }
     }
 
-    private func sentence(_ fault: SecurityFault, _ keys: Keys) -> String {
+    private func message(_ fault: SecurityFault, _ keys: Keys) -> String {
         let certificate: String = "The certificate in \(file(keys.certificate))"
         let key: String = "The key in \(file(keys.key))"
         return switch fault {

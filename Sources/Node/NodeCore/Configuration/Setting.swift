@@ -23,14 +23,14 @@ package class Setting: Hashable, @unchecked Sendable {
     package let name: String
     package let kind: SettingKind
     /// The default value as it would appear in the file; empty if the value is computed at startup.
-    package let standard: String
+    package let defaultValue: String
     /// A one-sentence description for users.
     package let meaning: String
 
     init(_ name: String, _ kind: SettingKind, _ defaultValue: String, _ meaning: String) {
         self.name = name
         self.kind = kind
-        self.standard = defaultValue
+        self.defaultValue = defaultValue
         self.meaning = meaning
     }
 
@@ -54,7 +54,7 @@ package class Setting: Hashable, @unchecked Sendable {
     }
 
     /// Describes the valid values, for error messages.
-    var wanted: String {
+    var expectedFormat: String {
         switch kind {
         case .text: "text"
         case .oneOf(let choices): "one of " + choices.joined(separator: ", ")

@@ -15,7 +15,7 @@ extension Settings {
     ]
 
     /// Returns the canonical name of a setting: newer cassandra.yaml files nest the value under `class_name`.
-    static func current(_ name: String) -> String {
+    static func canonicalName(_ name: String) -> String {
         let ending = ".class_name"
         guard name.hasSuffix(ending), classes[String(name.dropLast(ending.count))] != nil else { return name }
         return String(name.dropLast(ending.count))
@@ -92,7 +92,7 @@ package struct AccessOptions: Sendable, Equatable {
     /// The authentication methods in order of preference; empty if authentication is disabled.
     package var methods: [Method] = []
     /// Whether permissions are enforced.
-    package var isChecked = false
+    package var enforcesPermissions = false
     package var limitsDatacenters = true
     package var limitsNetworks = true
     package var validity: Duration = .seconds(600)
@@ -116,8 +116,8 @@ extension NodeConfiguration {
             }
         }
         let authorizer: String = self[.authorizer]
-        options.isChecked = authorizer.isEmpty ? !options.methods.isEmpty : authorizer == "CassandraAuthorizer"
-        if options.isChecked, options.methods.isEmpty {
+        options.enforcesPermissions = authorizer.isEmpty ? !options.methods.isEmpty : authorizer == "CassandraAuthorizer"
+        if options.enforcesPermissions, options.methods.isEmpty {
             throw ConfigurationError(
                 "CassandraAuthorizer requires clients to log in, so it cannot be used with AllowAllAuthenticator: set "
                     + "authenticator to PasswordAuthenticator.")

@@ -9,7 +9,7 @@ extension Settings {
     ]
 
     /// The audit settings that accept comma-separated lists.
-    static let auditTakingSeveral: Set<String> = Set(
+    static let auditListSettings: Set<String> = Set(
         ["keyspaces", "categories", "users"].flatMap {
             [auditPrefix + "included_" + $0, auditPrefix + "excluded_" + $0]
         })

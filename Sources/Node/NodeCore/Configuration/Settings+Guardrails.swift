@@ -5,7 +5,7 @@ extension Settings {
     package static let guardrails: [Setting] = Array(
         [schemaGuardrails, readGuardrails, writeGuardrails, storageGuardrails, rateLimits].joined())
 
-    package static let guardrailsTakingSeveral: [String] = guardrails.filter { $0.disabledGuardrail == "" }.map(\.name)
+    package static let guardrailListSettings: [String] = guardrails.filter { $0.disabledGuardrail == "" }.map(\.name)
 
     private static let schemaGuardrails: [Setting] = [
         .keyspacesWarnThreshold, .keyspacesFailThreshold, .tablesWarnThreshold, .tablesFailThreshold,
@@ -291,7 +291,7 @@ extension Setting {
         switch kind {
         case .boolean: nil
         case .duration: "0s"
-        default: standard
+        default: defaultValue
         }
     }
 }

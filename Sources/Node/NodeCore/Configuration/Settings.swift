@@ -17,12 +17,12 @@ package enum Settings {
     }
 
     /// The settings that accept comma-separated lists.
-    static let takingSeveral: Set<String> = auditTakingSeveral.union(guardrailsTakingSeveral).union([
+    static let listSettings: Set<String> = auditListSettings.union(guardrailListSettings).union([
         "authenticator", "seeds", "hinted_handoff_disabled_datacenters", "log_level_overrides", "backup_destinations",
     ])
 
     /// Returns a "Did you mean" suffix for an unknown name, or an empty string if no setting is similar.
-    package static func question(on name: String) -> String {
+    package static func suggestion(on name: String) -> String {
         guard let nearest = EditDistance.nearest(to: name, among: all.map(\.name)),
             EditDistance.between(name, nearest) <= max(2, name.utf8.count / 3)
         else { return "" }

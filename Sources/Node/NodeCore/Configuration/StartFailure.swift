@@ -5,7 +5,7 @@ import Storage
 /// Explains to the operator why a node did not start.
 package enum StartFailure {
     /// Returns a message that says what is wrong, where, and how to fix it if that is known.
-    package static func sentence(_ error: any Error) -> String {
+    package static func message(_ error: any Error) -> String {
         switch error {
         case DiskError.locked(let path), StorageError.disk(.locked(let path)):
             return
@@ -30,7 +30,7 @@ package enum StartFailure {
         case NetworkError.failed(99, _):
             return "A listen address does not belong to this machine: check listen_address and rpc_address."
         default:
-            let words: String = StorageFailure.words(error)
+            let words: String = StorageFailure.message(error)
             return words.hasSuffix(".") ? words : "\(words.prefix(1).uppercased())\(words.dropFirst())."
         }
     }

@@ -10,7 +10,7 @@ package final class LoopStalls: Sendable {
     }
 
     /// Stalls of at least this length are noticeable to clients, and are logged.
-    private static let toldNanoseconds: UInt64 = 50_000_000
+    private static let logThresholdNanoseconds: UInt64 = 50_000_000
 
     /// The time that one kind of work took within an interval.
     package struct Share: Sendable {
@@ -55,7 +55,7 @@ package final class LoopStalls: Sendable {
             state.counts[name, default: Count()].nanoseconds &+= nanoseconds
             state.recent.append(Stall(name: name, shard: shard, start: now &- nanoseconds, end: now))
             if state.recent.count > LoopStalls.keptCount { state.recent.removeFirst(LoopStalls.keptCount / 2) }
-            return nanoseconds < LoopStalls.toldNanoseconds ? nil : state.limiter.admits(now)
+            return nanoseconds < LoopStalls.logThresholdNanoseconds ? nil : state.limiter.admits(now)
         }
         guard let suppressed else { return }
         log.warning(

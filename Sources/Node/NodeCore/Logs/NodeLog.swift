@@ -57,7 +57,7 @@ package struct NodeLog: Sendable {
     /// Sets a component's log level, or the default level if `part` is nil.
     package func setLevel(_ level: Logger.Level, of part: String?) {
         current.change { levels in
-            if let part { levels.set(level, of: part) } else { levels.usual = level }
+            if let part { levels.set(level, of: part) } else { levels.defaultLevel = level }
         }
     }
 
@@ -69,11 +69,11 @@ package struct NodeLog: Sendable {
 
 /// The default log level, and the overrides for individual components.
 package struct LogLevels: Sendable, Equatable {
-    package var usual: Logger.Level
+    package var defaultLevel: Logger.Level
     private var byPart: [String: Logger.Level] = [:]
 
     package init(usual: Logger.Level) {
-        self.usual = usual
+        self.defaultLevel = usual
     }
 
     /// - Parameters:
@@ -81,7 +81,7 @@ package struct LogLevels: Sendable, Equatable {
     ///   - overrides: the setting `log_level_overrides`, as comma-separated `component=level` pairs.
     /// - Throws: an error that names the invalid entry.
     package init(usual: String, overrides: String) throws(ConfigurationError) {
-        self.usual = try LogLevels.level(named: usual)
+        self.defaultLevel = try LogLevels.level(named: usual)
         for entry in overrides.split(separator: ",") {
             let sides = entry.split(separator: "=", omittingEmptySubsequences: false).map { LogLevels.trimmed($0) }
             guard sides.count == 2, !sides[0].isEmpty else {
@@ -92,14 +92,14 @@ package struct LogLevels: Sendable, Equatable {
         }
     }
 
-    package func level(of part: String) -> Logger.Level { byPart[part] ?? usual }
+    package func level(of part: String) -> Logger.Level { byPart[part] ?? defaultLevel }
 
     package mutating func set(_ level: Logger.Level, of part: String) {
         byPart[part] = level
     }
 
     /// The names of the components that log.
-    package static let parts: [String] = [
+    package static let components: [String] = [
         "admin", "audit", "backup", "cluster", "hints", "internode", "node", "schema", "sessions", "storage",
     ]
 

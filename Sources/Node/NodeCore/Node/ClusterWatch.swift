@@ -33,17 +33,17 @@ final class ClusterWatch: Sendable {
     }
 
     /// Gossip spreads a change to all nodes within this time.
-    private static let patienceNanoseconds: UInt64 = 5_000_000_000
+    private static let gossipDelayNanoseconds: UInt64 = 5_000_000_000
 
     private let state = Mutex(State())
     private let local: NodeID
     private let time: any TimeSource
-    private let tell: @Sendable (Event) -> Void
+    private let notifyClients: @Sendable (Event) -> Void
 
     init(local: NodeID, time: any TimeSource, tell: @escaping @Sendable (Event) -> Void) {
         self.local = local
         self.time = time
-        self.tell = tell
+        self.notifyClients = tell
     }
 
     // MARK: Inputs
@@ -70,7 +70,7 @@ final class ClusterWatch: Sendable {
                     state.events.append(.topology(.movedNode, NodeAddresses.endpoint(member.native)))
                 }
                 state.peers[member.id] = peer
-                ClusterWatch.show(member, &state)
+                ClusterWatch.announce(member, &state)
             }
         }
     }
@@ -89,11 +89,11 @@ final class ClusterWatch: Sendable {
             state.peers[node, default: Peer()].isAlive = isAlive
             // A returning node announces again when it accepts clients.
             if !isAlive { state.peers[node]?.isReady = false }
-            if let member = state.members.first(where: { $0.id == node }) { ClusterWatch.show(member, &state) }
+            if let member = state.members.first(where: { $0.id == node }) { ClusterWatch.announce(member, &state) }
         }
     }
 
-    func heard(_ node: NodeID, _ key: ApplicationState, _ value: String) {
+    func gossipReceived(_ node: NodeID, _ key: ApplicationState, _ value: String) {
         update { state in
             switch key {
             case .nativeReady: state.peers[node, default: Peer()].isReady = value == "true"
@@ -101,11 +101,11 @@ final class ClusterWatch: Sendable {
             case .metadataEpoch: state.peers[node, default: Peer()].epoch = UInt64(value) ?? 0
             default: return
             }
-            if let member = state.members.first(where: { $0.id == node }) { ClusterWatch.show(member, &state) }
+            if let member = state.members.first(where: { $0.id == node }) { ClusterWatch.announce(member, &state) }
         }
     }
 
-    private static func show(_ member: Member, _ state: inout State) {
+    private static func announce(_ member: Member, _ state: inout State) {
         guard var peer = state.peers[member.id], member.state.isOwner else { return }
         let isUp: Bool = peer.isAlive && peer.isReady
         let endpoint: InetEndpoint = NodeAddresses.endpoint(member.native)
@@ -126,7 +126,7 @@ final class ClusterWatch: Sendable {
             defer { state.events = [] }
             return state.events
         }
-        for event in events { tell(event) }
+        for event in events { notifyClients(event) }
     }
 
     // MARK: system.peers
@@ -137,7 +137,7 @@ final class ClusterWatch: Sendable {
     /// so it is briefly assumed to have this node's version. That keeps drivers from waiting needlessly.
     func peers(_ schema: Schema) -> [PeerDescription] {
         state.withLock { state in
-            let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAt < ClusterWatch.patienceNanoseconds
+            let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAt < ClusterWatch.gossipDelayNanoseconds
             return state.members.filter { $0.id != local && $0.state.isOwner }.map { member in
                 let peer: Peer = state.peers[member.id] ?? Peer()
                 let isBehind: Bool = peer.epoch < state.schemaEpoch && !(isFresh && peer.isAlive)

@@ -24,13 +24,13 @@ final class DepartedPeers: @unchecked Sendable {
 
     /// Passes the members on to the message service. Called on any loop, before gossip drops those that have left.
     func setMembers(_ next: [Member], liveness: Liveness?) async {
-        if loop.isCurrent { return take(next, liveness) }
-        await loop.value { self.take(next, liveness) }
+        if loop.isCurrent { return applyMembers(next, liveness) }
+        await loop.value { self.applyMembers(next, liveness) }
     }
 
     func contains(_ node: NodeID) -> Bool { departed[node] != nil }
 
-    private func take(_ next: [Member], _ liveness: Liveness?) {
+    private func applyMembers(_ next: [Member], _ liveness: Liveness?) {
         for member in members where member.state == .leaving && liveness?.isAlive(member.id) == true {
             guard next.contains(where: { $0.id == member.id && $0.state == .left }) else { continue }
             departed[member.id] = member

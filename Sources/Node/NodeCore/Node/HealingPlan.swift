@@ -42,8 +42,8 @@ struct HealingPlan: Sendable {
 
     private let local: NodeID
     private let topology: Topology
-    private let givenUp: Set<NodeID>
-    private let gained: TokenSeconds
+    private let declaredDead: Set<NodeID>
+    private let gained: TokenTimeMap
     private var pieces: [Piece] = []
     /// The lost tokens that this node retains as unstreamed. They are not fetched: their owners may never have received
     /// the rows, and may be unaware of that.
@@ -56,10 +56,10 @@ struct HealingPlan: Sendable {
     ///   - gained: when this node became a replica of the tokens that it has not streamed.
     init(
         _ lost: TokenRanges, _ placements: [Placement], local: NodeID, givenUp: Set<NodeID>, keepers: [Holder],
-        gained: TokenSeconds, in topology: Topology, isAlive: (NodeID) -> Bool
+        gained: TokenTimeMap, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
         self.gained = gained
-        self.givenUp = givenUp
+        self.declaredDead = givenUp
         self.local = local
         self.topology = topology
         for placement in placements {
@@ -144,7 +144,7 @@ struct HealingPlan: Sendable {
             let incomplete: [NodeID] = others.filter { node in
                 piece.tokens.runs.contains { lacking[node]?.intersects($0) ?? false }
             }
-            let gone: [NodeID] = (piece.departing + others.filter(givenUp.contains)).filter { lacking[$0] == nil }
+            let gone: [NodeID] = (piece.departing + others.filter(declaredDead.contains)).filter { lacking[$0] == nil }
             // The dead node counts toward the size of the quorums that it was part of.
             let dead: [NodeID] = piece.omitsDead ? [NodeID.none] : []
             missing.formUnion(
@@ -170,7 +170,7 @@ struct HealingPlan: Sendable {
                 lasting = lasting ?? .onlyReplica
             } else if !piece.tokens.runs.allSatisfy({ whole.contains($0) }) {
                 lasting = .noCompleteReplica
-                missing.formUnion(piece.departing.filter { $0 != local && lacking[$0] == nil && !givenUp.contains($0) })
+                missing.formUnion(piece.departing.filter { $0 != local && lacking[$0] == nil && !declaredDead.contains($0) })
             }
         }
         return missing.isEmpty ? lasting : .unavailable(missing.sorted())
@@ -195,7 +195,7 @@ struct HealingPlan: Sendable {
     {
         let purge: TombstonePurge = table.purge
         let graceStart: Int64 = purge.purgedBefore(nowSeconds: nowSeconds)
-        var best = TokenSeconds()
+        var best = TokenTimeMap()
         for (node, tokens) in sources {
             guard let answer = fetched[node] else { continue }
             for run in HealingPlan.complete(tokens, answer.lacking) {
@@ -205,7 +205,7 @@ struct HealingPlan: Sendable {
                 }
             }
         }
-        for tokens in own.unrepairedImports(of: table.id).runs { best.set(tokens, to: TokenSeconds.never) }
+        for tokens in own.unrepairedImports(of: table.id).runs { best.set(tokens, to: TokenTimeMap.never) }
         return best.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
             let purged: Int64 = min(seconds, graceStart)
             let cut: Int64 = own.cut(of: table.id, tokens, watermark: seconds) ?? purge.cut(ofWatermark: seconds)

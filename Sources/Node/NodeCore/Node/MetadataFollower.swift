@@ -53,13 +53,13 @@ actor MetadataFollower {
     private var replications: [String: [String: String]] = [:]
     private var schema: Schema?
     private var access: AccessRules?
-    private var formats: Formats?
+    private var formats: FormatVersion?
     private var isRetrying = false
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
-    private static let firstPause: Duration = .milliseconds(250)
-    private static let longestPause: Duration = .seconds(30)
+    private static let initialBackoff: Duration = .milliseconds(250)
+    private static let maximumBackoff: Duration = .seconds(30)
 
     init(_ local: LocalNode, at address: SocketAddress, _ messages: NodeMessages, _ host: Host, _ log: Logger) {
         self.local = local
@@ -106,7 +106,7 @@ actor MetadataFollower {
         }
         do {
             if formats != metadata.formats {
-                try await parts.storage.setFileForm(SSTableForm(metadata.formats))
+                try await parts.storage.setSSTableFormat(SSTableFormat(metadata.formats))
                 try await parts.storage.setWritesRecords(metadata.formats >= .storageRecords)
                 if metadata.formats >= .deferredCleanup { try await parts.storage.allowDeferredCleanup() }
                 formats = metadata.formats
@@ -116,7 +116,7 @@ actor MetadataFollower {
             parts.repair.followPlacement()
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
-                try await parts.coordination.take(Topology(metadata, local: NodeID(local.hostID)))
+                try await parts.coordination.update(Topology(metadata, local: NodeID(local.hostID)))
                 if members != metadata.members { await followMembers(metadata, parts) }
                 members = metadata.members
                 placementEpoch = metadata.placementEpoch
@@ -124,14 +124,14 @@ actor MetadataFollower {
             }
             try await parts.backups.staging.follow(metadata)
             if schema != metadata.schema {
-                try await parts.schema.follow(metadata.schema)
+                try await parts.schema.apply(metadata.schema)
                 warnOfIgnoredOptions(in: metadata.schema)
                 schema = metadata.schema
                 parts.watch.schemaChanged(metadata.epoch)
             }
             try await parts.missed.finish(metadata)
         } catch {
-            let words: String = StorageFailure.words(error)
+            let words: String = StorageFailure.message(error)
             log.error(
                 "Cannot apply a cluster metadata change on this node; retrying",
                 metadata: ["epoch": "\(metadata.epoch)", "reason": "\(words)"])
@@ -144,7 +144,7 @@ actor MetadataFollower {
         parts.gossip.publish(.schema, metadata.schema.version.description)
         parts.gossip.publish(.metadataEpoch, String(metadata.epoch))
         await parts.ring.follow(metadata)
-        if await parts.schema.hasGoneTables { tryAgainLater(parts) }
+        if await parts.schema.hasDroppedTables { tryAgainLater(parts) }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -172,22 +172,22 @@ actor MetadataFollower {
 
     private func tryAgain(_ parts: Parts) async {
         defer { isRetrying = false }
-        var pause: Duration = MetadataFollower.firstPause
+        var pause: Duration = MetadataFollower.initialBackoff
         while true {
             do throws(CancellationError) {
                 try await host.time.sleep(for: pause)
             } catch { return }
-            pause = min(pause * 2, MetadataFollower.longestPause)
+            pause = min(pause * 2, MetadataFollower.maximumBackoff)
             await enter()
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
-            let failure: (any Error)? = await parts.schema.removeGoneTables()
+            let failure: (any Error)? = await parts.schema.removeDroppedTables()
             let isBehind: Bool = applied.epoch < latest?.epoch ?? 0
             leave()
             if let failure {
                 if case StorageError.closed = failure { return }
                 log.warning(
                     "The files of a dropped table are still on disk and will be removed later",
-                    metadata: ["reason": "\(StorageFailure.words(failure))"])
+                    metadata: ["reason": "\(StorageFailure.message(failure))"])
             } else if !isBehind {
                 return
             }

@@ -6,11 +6,11 @@ import Environment
 struct MetadataLagWatch: Sendable {
     let lag: MetadataLag
     let metadata: MetadataLog
-    let condition: ConditionKeeper
+    let condition: HealthReporter
     let host: Host
 
     /// The polling interval on a node without peers.
-    private static let pause: Duration = .seconds(1)
+    private static let idleInterval: Duration = .seconds(1)
 
     func begin() -> any BackgroundWork {
         host.background.run("watch metadata lag", on: host.loops[0]) {
@@ -19,7 +19,7 @@ struct MetadataLagWatch: Sendable {
                 let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
                 lag.beat(goesOn: hasOthers)
                 do throws(CancellationError) {
-                    try await host.time.sleep(for: hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.pause)
+                    try await host.time.sleep(for: hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval)
                 } catch { return }
                 condition.note(.metadata, lag.staleness?.reason)
             }

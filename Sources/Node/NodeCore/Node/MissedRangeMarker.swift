@@ -22,7 +22,7 @@ actor MissedRangeMarker {
     private let host: Host
     private let directory: String
     /// The marked tokens whose entry is gone, by table; nil until it is first needed.
-    private var pastGains: TokenSecondsRecord?
+    private var pastGains: TokenTimeRecord?
     /// The ranges that are marked in storage and still listed in the metadata, by table.
     private var marked: [UUID: TokenRanges] = [:]
     private var isClearing = false
@@ -82,11 +82,11 @@ actor MissedRangeMarker {
         in gained: TokenRanges, of keyspace: String, _ schema: Schema, _ metadata: ClusterMetadata
     ) async throws {
         let tables: Set<UUID> = Set(schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? [])
-        let past: TokenSecondsRecord = try await openPastGains()
+        let past: TokenTimeRecord = try await openPastGains()
         let filling: [ClosedRange<Token>] = engine.health.setAside
             .filter { $0.gainedSeconds != nil && tables.contains($0.table) }
-            .flatMap { (past[$0.table] ?? TokenSeconds()).seconds(in: $0.tokens) }
-            .filter { $0.seconds == TokenSeconds.never }.map(\.tokens)
+            .flatMap { (past[$0.table] ?? TokenTimeMap()).seconds(in: $0.tokens) }
+            .filter { $0.seconds == TokenTimeMap.never }.map(\.tokens)
         let done: TokenRanges = (discarded[keyspace] ?? TokenRanges.none).union(TokenRanges(filling))
         let stale: TokenRanges = gained.subtracting(done).subtracting(clearedAsPending(in: keyspace, metadata))
         if !stale.isEmpty { try await ring.discardStaleRows(in: [keyspace: stale]) }
@@ -109,14 +109,14 @@ actor MissedRangeMarker {
     }
 
     private func savePastGains(_ metadata: ClusterMetadata, _ schema: Schema) async throws {
-        let marks: [UUID: [SetAsideFile]] = Dictionary(
+        let marks: [UUID: [QuarantinedSSTable]] = Dictionary(
             grouping: engine.health.setAside.filter { $0.gainedSeconds != nil }, by: \.table)
         if marks.isEmpty { return }
-        let record: TokenSecondsRecord = try await openPastGains()
+        let record: TokenTimeRecord = try await openPastGains()
         record.keep(only: Set(marks.keys))
         for table in schema.sortedKeyspaces.flatMap(\.sortedTables) {
             let listed: TokenRanges = metadata.gainedRanges(of: table.keyspace, by: local)
-            var past: TokenSeconds = TokenSeconds()
+            var past: TokenTimeMap = TokenTimeMap()
             for tokens in marks[table.id, default: []].flatMap({ listed.missing(in: $0.tokens) }) {
                 past.set(tokens, to: 0)
             }
@@ -125,14 +125,14 @@ actor MissedRangeMarker {
         try await LoopWork("save past gains", on: host.loops[0], of: host) { try await record.save() }.value()
     }
 
-    private func openPastGains() async throws -> TokenSecondsRecord {
+    private func openPastGains() async throws -> TokenTimeRecord {
         if let pastGains { return pastGains }
-        let work: LoopWork<TokenSecondsRecord, any Error> = LoopWork("read past gains", on: host.loops[0], of: host) {
+        let work: LoopWork<TokenTimeRecord, any Error> = LoopWork("read past gains", on: host.loops[0], of: host) {
             [directory, host] in
-            await TokenSecondsRecord.open(
+            await TokenTimeRecord.open(
                 name: "past-gains", magic: MissedRangeMarker.pastGainsMagic, directory: directory, disk: host.disk)
         }
-        let record: TokenSecondsRecord = try await work.value()
+        let record: TokenTimeRecord = try await work.value()
         pastGains = record
         return record
     }

@@ -26,18 +26,18 @@ package final class Node: Sendable {
         package var hints: HintStore
         package var delivery: HintDelivery
         package var repair: NodeRepair
-        var clocks: ClockWatch
+        var clocks: ClockSkewMonitor
         var watch: ClusterWatch
-        package var condition: ConditionKeeper
+        package var condition: HealthReporter
         package var ring: RingOperations
         package var streams: NodeStreams
-        package var mender: DamageMender
+        package var healer: RangeHealer
         package var views: NodeViews
         package var group: ShardGroup
         package var authenticator: Authenticator
         package var statements: [StatementService]
         package var sessions: [any ClientSessions]
-        package var door: any ClientListener
+        package var clientListener: any ClientListener
         package var audit: AuditSwitch
         package var backups: BackupService
         package var log: Logger
@@ -45,9 +45,9 @@ package final class Node: Sendable {
 
     package let parts: Parts
     private let admin: any NodeManagement
-    private let open: OpenParts
+    private let open: ShutdownSequence
 
-    init(_ parts: Parts, _ admin: any NodeManagement, _ open: OpenParts) {
+    init(_ parts: Parts, _ admin: any NodeManagement, _ open: ShutdownSequence) {
         self.parts = parts
         self.admin = admin
         self.open = open
@@ -55,7 +55,7 @@ package final class Node: Sendable {
 
     package var engine: StorageEngine { parts.engine }
 
-    package var clientAddress: SocketAddress { parts.door.address }
+    package var clientAddress: SocketAddress { parts.clientListener.address }
 
     package var internodeAddress: SocketAddress? { parts.messages.service.address }
 
@@ -81,7 +81,7 @@ package final class Node: Sendable {
     }
 
     /// Reloads the certificates for new connections. On failure, logs an error and keeps the old ones.
-    package func readFilesAgain() async {
+    package func reloadCertificates() async {
         do {
             let hasAny: Bool = try await admin.certificates.reload()
             parts.log.notice("Reloaded files", metadata: ["certificates": "\(hasAny)"])
@@ -94,7 +94,7 @@ package final class Node: Sendable {
     /// Announces the shutdown to peers and clients, waits for work in flight, and flushes the memtables.
     package func stop() async {
         parts.log.info("Stopping")
-        admin.stops()
+        admin.nodeWillStop()
         await open.close()
         await admin.close()
         parts.log.info("Stopped")

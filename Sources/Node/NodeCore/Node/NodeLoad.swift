@@ -39,7 +39,7 @@ package final class NodeLoad: Sendable {
     /// Returns the total size of all tables, on disk and in memtables.
     package static func byteCount(of engine: StorageEngine, _ shared: Schema) async -> Int {
         var byteCount = 0
-        for keyspace in LiveSchema.whole(shared).sortedKeyspaces where !keyspace.isVirtual {
+        for keyspace in LiveSchema.withLocalKeyspaces(shared).sortedKeyspaces where !keyspace.isVirtual {
             for table in keyspace.sortedTables {
                 // Skip a table that is being dropped.
                 guard let statistics = try? await engine.statistics(of: table.id) else { continue }

@@ -14,13 +14,13 @@ package protocol NodeManagement: Sendable {
     /// Returns the current settings, which operators can change.
     var liveSettings: @Sendable () -> [String: String] { get }
     /// Returns the current rows of a table in `system_views`.
-    var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] { get }
+    var liveRows: @Sendable (_ table: String) async throws -> [NodeStateTables.Row] { get }
 
     /// Called once the node can authenticate roles.
     ///
     /// - Parameter catchUp: waits for newer metadata that the node knows to exist, and returns why if it does not
     ///   arrive.
-    func take(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
+    func attach(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
     /// Called once all components exist, before the node accepts clients.
     func started(_ parts: Node.Parts, _ logs: NodeLog) async throws
     /// Starts recording the metric history, before the node joins the ring. The node cancels the work when it stops.
@@ -29,6 +29,6 @@ package protocol NodeManagement: Sendable {
     /// Starts periodic work, which the node cancels when it stops.
     func beginMaintenance(on host: Host) -> any BackgroundWork
     /// Called when the node starts to shut down.
-    func stops()
+    func nodeWillStop()
     func close() async
 }

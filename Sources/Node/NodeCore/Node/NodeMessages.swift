@@ -12,7 +12,7 @@ import Synchronization
 package final class NodeMessages: Sendable {
     package let service: MessageService
     /// The newest format version that this node supports.
-    private let known: Formats
+    private let known: FormatVersion
     let clock: HybridClock
     private let listeners: Listeners
 
@@ -25,8 +25,8 @@ package final class NodeMessages: Sendable {
 
         let parts = Mutex(Parts())
         /// Rate-limits security warnings, which repeat with every connection attempt and which unknown peers can cause.
-        let insecurities = Mutex(LogLimiter())
-        let hangUps = Mutex(HangUps())
+        let securityWarnings = Mutex(LogLimiter())
+        let tlsMismatches = Mutex(TLSMismatchDetector())
 
         var log: MetadataLog? { parts.withLock(\.log) }
         var gossip: GossipLoop? { parts.withLock(\.gossip) }
@@ -71,7 +71,7 @@ package final class NodeMessages: Sendable {
 
     /// - Parameter written: the format version that the cluster writes.
     func identify(
-        _ local: LocalNode, at address: SocketAddress, clusterID: UUID, written: Formats = .first
+        _ local: LocalNode, at address: SocketAddress, clusterID: UUID, written: FormatVersion = .first
     ) {
         service.setIdentity(
             MessageIdentity(
@@ -93,13 +93,13 @@ package final class NodeMessages: Sendable {
         let gossip: GossipLoop? = listeners.gossip
         switch event {
         case .opened(let node, let lane):
-            listeners.hangUps.withLock { $0.forget(node) }
+            listeners.tlsMismatches.withLock { $0.forget(node) }
             log.debug("Internode connection established", metadata: ["host.id": "\(node)", "lane": "\(lane)"])
         case .closed(let node, let lane):
             log.debug("Internode connection closed", metadata: ["host.id": "\(node)", "lane": "\(lane)"])
             gossip?.connectionBroke(node)
         case .unreachable(let node, let lane, let error):
-            if listeners.hangUps.withLock({ $0.lastsInsecurity(of: node, error, time.monotonicNanoseconds) }),
+            if listeners.tlsMismatches.withLock({ $0.isPersistentSecurityFailure(of: node, error, time.monotonicNanoseconds) }),
                 case .insecure(let fault) = error
             {
                 warn(of: fault, ["host.id": "\(node)"], listeners, time, log)
@@ -128,7 +128,7 @@ package final class NodeMessages: Sendable {
         of fault: SecurityFault, _ place: Logger.Metadata, _ listeners: Listeners, _ time: any TimeSource, _ log: Logger
     ) {
         let now: UInt64 = time.monotonicNanoseconds
-        guard let suppressed = listeners.insecurities.withLock({ $0.admits(now) }) else { return }
+        guard let suppressed = listeners.securityWarnings.withLock({ $0.admits(now) }) else { return }
         var metadata: Logger.Metadata = place
         metadata["reason"] = "\(fault)"
         if suppressed > 0 { metadata["suppressed"] = "\(suppressed)" }

@@ -19,7 +19,7 @@ package final class NodeRepair: Sendable {
     private let metadata: MetadataLog
     private let time: any TimeSource
     private let running = Mutex<Running?>(nil)
-    private let known = Mutex<Known?>(nil)
+    private let known = Mutex<EpochState?>(nil)
 
     /// The components that exist once the node can coordinate.
     package struct Running: Sendable {
@@ -28,7 +28,7 @@ package final class NodeRepair: Sendable {
     }
 
     /// The state derived from one metadata epoch.
-    private struct Known {
+    private struct EpochState {
         var epoch: UInt64
         var placementEpoch: UInt64
         var retained: RetainedRanges
@@ -72,7 +72,7 @@ package final class NodeRepair: Sendable {
 
     /// The shared tables and current members; nil before the node has found its cluster. The first call in an epoch
     /// also invalidates the watermarks that do not hold for the new replicas.
-    private var present: Known? {
+    private var present: EpochState? {
         guard let current = metadata.current else { return nil }
         return known.withLock { known in
             if let known, known.epoch >= current.epoch { return known }
@@ -105,7 +105,7 @@ package final class NodeRepair: Sendable {
             let isAsBefore: Bool =
                 known?.placementEpoch == current.placementEpoch && known?.retained == current.retained
             watermarks.setProvisional(unstreamed, mayHaveReturned: !isAsBefore)
-            let made: Known = Known(
+            let made: EpochState = EpochState(
                 epoch: current.epoch, placementEpoch: current.placementEpoch, retained: current.retained,
                 topology: topology, tables: tables, ranges: ranges, scopes: scopes)
             known = made
@@ -147,8 +147,8 @@ package final class NodeRepair: Sendable {
 
     /// Classifies the consequence of losing a table's writes from the commit log.
     func logLoss(of id: UUID) -> LogLoss {
-        if id == SystemTables.paxos.id { return .mended }
-        if SystemTables.isOwn(id) { return .bearable }
+        if id == SystemTables.paxos.id { return .healable }
+        if SystemTables.isNodeLocal(id) { return .tolerable }
         guard let known = present, let table = known.tables.first(where: { $0.id == id }) else { return .final }
         do throws(ReplicationError) {
             let placement: Placement = try known.topology.placement(
@@ -156,7 +156,7 @@ package final class NodeRepair: Sendable {
             // A ring change can leave the node as the only replica of some ranges. The rest must not appear complete.
             let owned: [ReplicaSet] = placement.distinctSets.filter { $0.containsNatural(local) }
             let isAlone: Bool = !owned.isEmpty && owned.allSatisfy { $0.natural.count == 1 && !$0.omitsDead }
-            return isAlone ? .final : .mended
+            return isAlone ? .final : .healable
         } catch {
             return .final
         }

@@ -7,7 +7,7 @@ import Query
 
 extension NodeStart {
     /// Starts gossip, and the background work that depends on knowing which nodes are up.
-    func beginGossip(_ data: DataParts, _ place: Place, _ watch: ClusterWatch) async {
+    func beginGossip(_ data: DataParts, _ place: ClusterMembership, _ watch: ClusterWatch) async {
         let gossip: GossipLoop = data.gossip
         let service: MessageService = place.messages.service
         let clusterLog: Logger = logs.logger("cluster")
@@ -16,9 +16,9 @@ extension NodeStart {
         open.add(.batchLog) { await data.coordination.stopReplays() }
         place.messages.listen(gossip)
         gossip.listen { node, key, value in
-            watch.heard(node, key, value)
+            watch.gossipReceived(node, key, value)
             guard key == .condition else { return }
-            let condition: NodeCondition = NodeCondition(value)
+            let condition: NodeHealth = NodeHealth(value)
             gossip.liveness.set(node, takesWrites: condition[.writes] == nil)
             if !condition.isServing {
                 clusterLog.warning(

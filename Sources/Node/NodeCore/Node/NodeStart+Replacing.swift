@@ -8,12 +8,12 @@ import Query
 /// Replacing a dead node, identified either by `replace_address_first_boot` or by having the same `node_name`.
 extension NodeStart {
     /// For how many consecutive one-second checks a node of the same name must be unreachable from all nodes.
-    private static let silence = 10
+    private static let requiredSilentCheckCount = 10
     /// The maximum number of such checks.
-    private static let patience = 45
+    private static let maximumCheckCount = 45
 
     /// Returns a predicate for whether a new node may join without bootstrapping, as it may in a cluster without data.
-    func mayJoinAtOnce(_ node: NodeID) throws(ConfigurationError) -> @Sendable (ClusterMetadata) -> Bool {
+    func mayJoinWithoutBootstrap(_ node: NodeID) throws(ConfigurationError) -> @Sendable (ClusterMetadata) -> Bool {
         let name: String = configuration[.nodeName]
         guard name.utf8.count <= Member.maximumNameByteCount else {
             throw ConfigurationError("The setting node_name is limited to \(Member.maximumNameByteCount) bytes.")
@@ -26,7 +26,7 @@ extension NodeStart {
 
     /// Returns the member that this node is to replace, if any.
     func deadNode(
-        _ known: ClusterMetadata, _ place: Place, _ ring: RingOperations, for node: NodeID
+        _ known: ClusterMetadata, _ place: ClusterMembership, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
         let text: String = configuration[.replaceAddressFirstBoot]
         guard text.isEmpty else { return try await addressedNode(text, known, place) }
@@ -37,12 +37,12 @@ extension NodeStart {
             "A node with this name is already a member; it will be replaced if it is dead",
             metadata: ["node.name": "\(name)", "host.id": "\(member.id)", "internode.address": "\(member.internode)"])
         try await waitUntilSilent(member, called: name, place, ring)
-        try NodeStart.checkCopies(of: member, called: name, in: known)
+        try NodeStart.checkReplicas(of: member, called: name, in: known)
         return member
     }
 
     /// Rejects replacing the only replica of some data: its disk may be intact, and a replaced node cannot return.
-    static func checkCopies(
+    static func checkReplicas(
         of member: Member, called name: String, in known: ClusterMetadata
     ) throws(ConfigurationError) {
         let alone: [String] = known.keyspaces(heldOnlyBy: member.id)
@@ -68,7 +68,7 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: Place) async throws -> Member {
+    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: ClusterMembership) async throws -> Member {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
         let found: [Member] = known.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)
@@ -78,7 +78,7 @@ extension NodeStart {
         }
         try check(member, called: text)
         // If the member had this node's address, the ping would only reach this node.
-        if member.internode != place.internode, await answers(member, place) {
+        if member.internode != place.internode, await respondsToPing(member, place) {
             throw ConfigurationError("Cannot replace a live node: \(text) answers")
         }
         return member
@@ -100,21 +100,21 @@ extension NodeStart {
 
     /// No operator has declared the node dead, so one missed response is not enough.
     private func waitUntilSilent(
-        _ member: Member, called name: String, _ place: Place, _ ring: RingOperations
+        _ member: Member, called name: String, _ place: ClusterMembership, _ ring: RingOperations
     ) async throws {
         var silence = 0
-        for _ in 0..<NodeStart.patience {
+        for _ in 0..<NodeStart.maximumCheckCount {
             try await host.time.sleep(for: .seconds(1))
-            let isHeard: Bool = await ring.witness.isHeard(member.id)
-            if isHeard { silence = 0 } else { silence = await answers(member, place) ? 0 : silence + 1 }
-            if silence == NodeStart.silence { return }
+            let isHeard: Bool = await ring.witness.isSeenAlive(member.id)
+            if isHeard { silence = 0 } else { silence = await respondsToPing(member, place) ? 0 : silence + 1 }
+            if silence == NodeStart.requiredSilentCheckCount { return }
         }
         throw ConfigurationError(
             "The name \(name) belongs to the node at \(member.internode), which is up: node_name must be unique or "
                 + "unset.")
     }
 
-    private func answers(_ member: Member, _ place: Place) async -> Bool {
+    private func respondsToPing(_ member: Member, _ place: ClusterMembership) async -> Bool {
         do throws(MessageFailure) {
             _ = try await place.messages.service.request(.ping, [], to: member.id, timeout: .seconds(2))
             return true

@@ -16,16 +16,16 @@ extension NodeStart {
 
     /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
-        _ local: LocalNode, _ place: Place, _ data: DataParts, _ streams: NodeStreams, _ repair: NodeRepair
+        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ streams: NodeStreams, _ repair: NodeRepair
     ) -> RingOperations {
         let hints: HintStore = data.hints
-        let leave = Departure(
+        let leave = DecommissionDrain(
             local: NodeID(local.hostID), metadata: place.metadata, hints: hints, delivery: data.delivery,
             batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host, log: self.log)
         var parts = RingOperations.Parts(
             host: host, local: NodeID(local.hostID), log: place.metadata, messenger: place.messages.service,
             liveness: data.gossip.liveness, keeper: data.coordination, receiver: streams, ranges: streams,
-            takeLeave: { await leave.takeLeave() }, stay: { await leave.stay() },
+            takeLeave: { await leave.drainBeforeLeaving() }, stay: { await leave.cancelLeave() },
             forget: { [delivery = data.delivery, id = NodeID(local.hostID)] in await delivery.redirect($0, to: id) })
         let log: Logger = self.log
         parts.waits = { change, words in
@@ -40,7 +40,7 @@ extension NodeStart {
         }
         parts.commonFormats = { [metadata = place.metadata, gossip = data.gossip] nodes in
             guard let present = metadata.current else { return .first }
-            let standing = UpgradeStanding(present, told: await gossip.endpoints()) { _ in true }
+            let standing = UpgradeStatus(present, told: await gossip.endpoints()) { _ in true }
             // A node without gossip state is rejected for being unreachable, not for its release.
             return standing.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
@@ -52,7 +52,7 @@ extension NodeStart {
 
     /// Creates the streaming components.
     func makeStreams(
-        _ local: LocalNode, _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
+        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
     ) -> NodeStreams {
         let metadata: MetadataLog = place.metadata
         let applied: AppliedEpoch = place.follower.applied
@@ -84,10 +84,10 @@ extension NodeStart {
     }
 
     /// Returns once this node owns its tokens and has their data.
-    func takeTokens(_ local: LocalNode, _ place: Place, _ ring: RingOperations, _ changes: NodeChanges) async throws {
+    func acquireTokens(_ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges) async throws {
         let id = NodeID(local.hostID)
         guard let known = place.metadata.current else { throw MetadataFailure.notStarted }
-        let end: RingChangeEnd
+        let end: RingChangeOutcome
         switch known.member(id)?.state {
         case nil:
             let replaced: Member? = try await deadNode(known, place, ring, for: id)
@@ -113,7 +113,7 @@ extension NodeStart {
     }
 
     private func join(
-        _ local: LocalNode, _ place: Place, _ ring: RingOperations, _ known: ClusterMetadata,
+        _ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ known: ClusterMetadata,
         replacing replaced: Member?
     ) async throws -> UUID {
         let entry = Member(
@@ -133,7 +133,7 @@ extension NodeStart {
         ) { before in
             if let replaced {
                 // Another node may have started replacing the other replica in the meantime.
-                if isByName { try NodeStart.checkCopies(of: replaced, called: entry.name, in: before) }
+                if isByName { try NodeStart.checkReplicas(of: replaced, called: entry.name, in: before) }
                 return before.member(replaced.id)?.tokens ?? []
             }
             if let other = before.namesake(of: entry.id, called: entry.name) {
@@ -153,7 +153,7 @@ extension NodeStart {
 }
 
 /// Delivers the hints and batch log entries of a decommissioning node before it leaves.
-actor Departure {
+actor DecommissionDrain {
     private let local: NodeID
     private let metadata: MetadataLog
     private let hints: HintStore
@@ -172,9 +172,9 @@ actor Departure {
     private var sinceMicroseconds: Int64 = 0
 
     /// How long to wait without progress, in nanoseconds.
-    private static let patience: UInt64 = 30_000_000_000
+    private static let stallTimeoutNanoseconds: UInt64 = 30_000_000_000
     /// The same for the final hints, once new ones are rejected.
-    private static let lastPatience: UInt64 = 5_000_000_000
+    private static let finalTimeoutNanoseconds: UInt64 = 5_000_000_000
 
     init(
         local: NodeID, metadata: MetadataLog, hints: HintStore, delivery: HintDelivery, batches: BatchLog,
@@ -191,7 +191,7 @@ actor Departure {
     }
 
     /// Continues the drain, and returns what is still pending; nil if nothing is, or delivery has stalled.
-    func takeLeave() async -> String? {
+    func drainBeforeLeaving() async -> String? {
         await batches.replay()
         if !isLeaving { (wait, leastBatchCount, isRefusing) = ((.max, 0), .max, false) }
         isLeaving = true
@@ -202,7 +202,7 @@ actor Departure {
         isRefusing = true
         hints.setRefusing(true)
         sinceMicroseconds = host.time.wallMicroseconds
-        wait.endNanoseconds = host.time.monotonicNanoseconds &+ Departure.lastPatience
+        wait.endNanoseconds = host.time.monotonicNanoseconds &+ DecommissionDrain.finalTimeoutNanoseconds
         return await remaining()
     }
 
@@ -214,14 +214,14 @@ actor Departure {
         if backlog.isEmpty, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
         if let batchCount, batchCount < leastBatchCount {
-            (leastBatchCount, wait.endNanoseconds) = (batchCount, now &+ Departure.patience)
+            (leastBatchCount, wait.endNanoseconds) = (batchCount, now &+ DecommissionDrain.stallTimeoutNanoseconds)
         }
         // The size drops only when a whole file is done, which can take much longer. Clients keep adding new hints.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
         if byteCount < wait.least { sinceMicroseconds = host.time.wallMicroseconds }
         if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
-            (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ Departure.patience), delivered)
+            (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered)
         }
         let amount: String =
             byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
@@ -236,7 +236,7 @@ actor Departure {
     }
 
     /// Cancels the drain. Hints are kept for their original targets again.
-    func stay() async {
+    func cancelLeave() async {
         guard isLeaving else { return }
         isLeaving = false
         hints.setRefusing(metadata.current?.member(local)?.state == .left)

@@ -13,15 +13,15 @@ import Views
 
 /// Opening storage, and handling disk failures.
 extension NodeStart {
-    private static let fillingPatience: Duration = .seconds(2)
-    private static let fillingPause: Duration = .milliseconds(20)
+    private static let fillingTimeout: Duration = .seconds(2)
+    private static let fillingPollInterval: Duration = .milliseconds(20)
 
     /// Opens storage from one metadata version. Across two, a restored table could be neither staged nor published.
     func openTables(
-        _ local: LocalNode, _ place: Place, _ repair: NodeRepair
+        _ local: LocalNode, _ place: ClusterMembership, _ repair: NodeRepair
     ) async throws -> (Schema, StorageEngine, RestoreStaging) {
         let metadata: ClusterMetadata? = place.metadata.current
-        let schema: Schema = LiveSchema.whole(metadata?.schema ?? Schema())
+        let schema: Schema = LiveSchema.withLocalKeyspaces(metadata?.schema ?? Schema())
         let engine: StorageEngine = try await openStorage(schema, repair, metadata)
         let staging: RestoreStaging = try await RestoreStaging(
             engine, place.metadata, opened: metadata, local: NodeID(local.hostID), host: host,
@@ -33,7 +33,7 @@ extension NodeStart {
     private func openStorage(
         _ schema: Schema, _ repair: NodeRepair, _ metadata: ClusterMetadata?
     ) async throws -> StorageEngine {
-        let formats: Formats = metadata?.formats ?? .first
+        let formats: FormatVersion = metadata?.formats ?? .first
         var tables: [TableDefinition] = try metadata?.stagingTables() ?? []
         // Change logs are marked incomplete even without other replicas, so that no reader skips over the gap.
         let alwaysMarked: Set<UUID> = Set(tables.map(\.id)).union(schema.changeFeeds.map(\.log.id))
@@ -45,7 +45,7 @@ extension NodeStart {
             }
         }
         var options: StorageOptions = configuration.storage
-        options.fileForm = SSTableForm(formats)
+        options.fileForm = SSTableFormat(formats)
         options.writesRecords = formats >= .storageRecords
         options.hasIncrementalBackups = configuration[.incrementalBackups]
         options.truncationTimes = try await openTruncations().all
@@ -55,10 +55,10 @@ extension NodeStart {
         let engine = try await StorageEngine.open(
             options, host: host, tables: tables, purgeRule: repair.purgeRule,
             logLoss: { id in
-                if alwaysMarked.contains(id) { return .mended }
-                return needed.contains(id) && !expendable.contains(id) ? repair.logLoss(of: id) : .bearable
+                if alwaysMarked.contains(id) { return .healable }
+                return needed.contains(id) && !expendable.contains(id) ? repair.logLoss(of: id) : .tolerable
             },
-            isLocked: true, events: storage.hear)
+            isLocked: true, events: storage.handle)
         open.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }
         let counters: [UUID] = tables.filter(\.isCounter).map(\.id)
@@ -69,7 +69,7 @@ extension NodeStart {
             // The last process may have run with another `durable_writes` or `commitlog_sync`.
             try await engine.renewLossSalts(of: counters + unlogged)
         }
-        for note in engine.openingNotes {
+        for note in engine.startupMessages {
             logs.logger("storage").warning("Commit log replay found a problem", metadata: ["note": "\(note)"])
         }
         if let metadata { await dropOrphans(engine, metadata.clusterID, metadata.schema.epoch) }
@@ -107,7 +107,7 @@ extension NodeStart {
         } catch {
             log.warning(
                 "Data of dropped tables could not be checked or removed; the next start tries again",
-                metadata: ["reason": "\(StorageFailure.words(error))"])
+                metadata: ["reason": "\(StorageFailure.message(error))"])
         }
     }
 
@@ -115,18 +115,18 @@ extension NodeStart {
         for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
     }
 
-    func makeMender(
+    func makeHealer(
         _ streams: NodeStreams, _ data: DataParts, _ repair: NodeRepair, _ views: NodeViews,
         _ confidence: LivenessConfidence
-    ) -> DamageMender {
-        let (health, condition): (StorageHealth, ConditionKeeper) = (streams.engine.health, data.condition)
-        storage.whenDamageChanges { [weak health, weak views] in
+    ) -> RangeHealer {
+        let (health, condition): (StorageHealth, HealthReporter) = (streams.engine.health, data.condition)
+        storage.whenCorruptionChanges { [weak health, weak views] in
             // Shards report from their own threads, so repeat until the published reason reflects the latest change.
             func reason(_ health: StorageHealth) -> String? {
                 let isFilling: Bool = health.setAside.allSatisfy {
                     $0.gainedSeconds != nil || $0.incompleteRanges.isEmpty
                 }
-                return NodeCondition.reason(incomplete: health.incompleteTables, isFilling: isFilling)
+                return NodeHealth.reason(incomplete: health.incompleteTables, isFilling: isFilling)
             }
             guard let health else { return }
             views?.noteCorrupt(tables: health.setAside.map(\.table))
@@ -136,11 +136,11 @@ extension NodeStart {
                 condition.note(.data, noted)
             } while reason(health) != noted
         }
-        return DamageMender(
-            DamageMender.Parts(
+        return RangeHealer(
+            RangeHealer.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 changes: data.changes, gossip: data.gossip,
-                givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
+                declaredDead: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
                 knowsWhoIsDown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
                 keepers: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
@@ -160,15 +160,15 @@ extension NodeStart {
     /// The follower logs the obstacle and retries; self-healing may be what removes it.
     func waitUntilStaleRowsAreGone(_ parts: Node.Parts) async throws {
         while parts.staleRowsWait != nil {
-            storage.whenLost { parts.mender.begin($0) }
-            try await host.time.sleep(for: NodeStart.fillingPatience)
+            storage.whenLost { parts.healer.begin($0) }
+            try await host.time.sleep(for: NodeStart.fillingTimeout)
         }
     }
 
     /// A range that is to have a single replica is handed over only when that replica is complete.
     func healWhileJoining(_ parts: Node.Parts) {
         guard parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner != true else { return }
-        storage.whenLost { parts.mender.begin($0) }
+        storage.whenLost { parts.healer.begin($0) }
     }
 
     /// Briefly waits for self-healing to fill the ranges that this node gained without streaming. A small keyspace is
@@ -176,18 +176,18 @@ extension NodeStart {
     func fillGainedRanges(_ parts: Node.Parts) async throws {
         func isFilling() -> Bool { parts.engine.health.setAside.contains { $0.gainedSeconds != nil } }
         guard isFilling() else { return }
-        storage.whenLost { parts.mender.begin($0) }
-        for _ in 0..<Int(NodeStart.fillingPatience / NodeStart.fillingPause) where isFilling() {
-            try await host.time.sleep(for: NodeStart.fillingPause)
+        storage.whenLost { parts.healer.begin($0) }
+        for _ in 0..<Int(NodeStart.fillingTimeout / NodeStart.fillingPollInterval) where isFilling() {
+            try await host.time.sleep(for: NodeStart.fillingPollInterval)
         }
     }
 
     /// Starts healing corrupt files, and applies `commit_failure_policy` if the commit log fails permanently.
     func watchStorage(_ parts: Node.Parts) {
         watchGuardrails(parts)
-        storage.whenLost { parts.mender.begin($0) }
+        storage.whenLost { parts.healer.begin($0) }
         storage.whenRefusing(parts.engine.health) { [condition = parts.condition] reason in
-            condition.note(.writes, reason.map { "rejects writes: \(StorageFailure.words($0))" })
+            condition.note(.writes, reason.map { "rejects writes: \(StorageFailure.message($0))" })
         }
         let (host, die): (Host, (@Sendable () -> Void)?) = (self.host, self.die)
         switch configuration.storage.commitFailurePolicy {
@@ -211,9 +211,9 @@ extension Node.Parts {
     }
 }
 
-extension SSTableForm {
+extension SSTableFormat {
     /// The newest SSTable format that all nodes can read at the cluster's format version.
-    init(_ formats: Formats) {
+    init(_ formats: FormatVersion) {
         self = formats >= .packedFiles ? .packed : .first
     }
 }

@@ -11,7 +11,7 @@ extension NodeStart {
             data.coordination, outbox: SystemTables.viewUpdates, directory: configuration.dataDirectory + "/metadata",
             log: logs.logger("views"))
         open.add(.views) { await views.stop() }
-        await views.take(configuration.views)
+        await views.configure(configuration.views)
         try await views.start(schema)
         return views
     }

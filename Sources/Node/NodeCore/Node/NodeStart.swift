@@ -22,7 +22,7 @@ struct NodeStart {
     let startAgain: (@Sendable () -> Void)?
     let storage: StorageWatch
     /// The components opened so far.
-    let open = OpenParts()
+    let open = ShutdownSequence()
 
     /// How long a node looks for its cluster before startup fails.
     private static let joinTimeout: Duration = .seconds(60)
@@ -60,7 +60,7 @@ struct NodeStart {
         let access: AccessOptions = try configuration.access()
         let ports = PortSecurity(configuration, host, log, admin.certificates)
         let security: (any TransportSecurity)? = try await ports.clients()
-        try await takeFolder(folder)
+        try await lockDataDirectory(folder)
         let local = try await identity(folder)
         let place = try await joinCluster(local, folder, ports)
         let repair = try await NodeRepair.open(
@@ -73,10 +73,10 @@ struct NodeStart {
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
         let ring = makeRing(local, place, data, streams, repair)
         let authenticator = Authenticator(access, datacenter: local.dataCenter, on: host, logs.logger("access"))
-        admin.take(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
+        admin.attach(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)
         let sessions: [any ClientSessions] = transport.sessions
-        let watch = ClusterWatch(local: NodeID(local.hostID), time: host.time, tell: NodeStart.teller(sessions, host))
+        let watch = ClusterWatch(local: NodeID(local.hostID), time: host.time, tell: NodeStart.eventBroadcaster(sessions, host))
         let context = try await makeContext(local, place, data, watch, sessions, authenticator, admin)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: data.coordination,
@@ -85,7 +85,7 @@ struct NodeStart {
         try await watchLogs(of: group)
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
-            tellClients: schemaTeller(sessions, admin))
+            tellClients: schemaChangeBroadcaster(sessions, admin))
         let backups: BackupService = try await openBackups(place, data, engine, repair, staging)
         await place.follower.attach(
             MetadataFollower.Parts(
@@ -95,16 +95,16 @@ struct NodeStart {
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that no peer sees this node as up without also seeing that it is incomplete.
-        let mender: DamageMender = makeMender(streams, data, repair, views, ring.confidence)
+        let mender: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
         await beginGossip(data, place, watch)
         let clocks = try await watchClocks(local, place, data.condition)
         let parts = Node.Parts(
             host: host, configuration: configuration, local: local, messages: place.messages,
             metadata: place.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
             hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
-            condition: data.condition, ring: ring, streams: streams, mender: mender, views: views,
+            condition: data.condition, ring: ring, streams: streams, healer: mender, views: views,
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
-            door: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
+            clientListener: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
         return try await serve(parts, place, admin, context, data.changes)
@@ -117,17 +117,17 @@ struct NodeStart {
 
     /// Acquires the node's token ranges, and starts accepting clients.
     private func serve(
-        _ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement, _ context: NodeContext, _ changes: NodeChanges
+        _ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext, _ changes: NodeChanges
     )
         async throws -> Node
     {
-        addClosings(of: parts)
+        addShutdownSteps(of: parts)
         let clock: DataClock = parts.coordination.parts.clock.data
         try await parts.engine.setAgreedSeconds { clock.replacement.map { $0 / 1_000_000 } }
-        try await parts.audit.take(configuration)
-        try await tell(admin, parts, context)
-        try await takeRanges(place, parts, changes)
-        try await openDoor(parts, place)
+        try await parts.audit.configure(configuration)
+        try await connectAdmin(admin, parts, context)
+        try await acquireRanges(place, parts, changes)
+        try await openClientPort(parts, place)
         watchStorage(parts)
         return begin(parts, place, admin)
     }
@@ -142,42 +142,42 @@ struct NodeStart {
     }
 
     /// Locks the data directory, before anything is written to it or sent to peers under its identity.
-    private func takeFolder(_ folder: String) async throws {
+    private func lockDataDirectory(_ folder: String) async throws {
         if folder.isEmpty {
             throw ConfigurationError(
                 "data_file_directories (--data-dir) is empty: set it to the node's data directory.")
         }
         try await host.disk.createDirectory(folder)
         try await host.disk.lockDirectory(folder)
-        open.add(.folder) { [host] in await host.disk.unlockDirectory(folder) }
+        open.add(.dataDirectory) { [host] in await host.disk.unlockDirectory(folder) }
         await SpaceReserve(in: folder, disk: host.disk).release()
         if configuration[.timestampsWithoutZone] == "local" {
             LocalZone.use { [time = host.time] in time.secondsAheadOfUTC(whenShowing: $0) }
         }
     }
 
-    private func addClosings(of parts: Node.Parts) {
+    private func addShutdownSteps(of parts: Node.Parts) {
         open.add(.clients) {
-            await parts.door.close()
-            await parts.letClientsFinish()
+            await parts.clientListener.close()
+            await parts.drainClients()
         }
         open.add(.audit) { await parts.audit.close() }
         open.add(.repair) { await parts.repair.stop() }
         open.add(.ring) { await parts.ring.stop() }
-        open.add(.mender) { await parts.mender.stop() }
+        open.add(.healer) { await parts.healer.stop() }
         open.add(.streams) { await parts.streams.stop() }
     }
 
-    private func takeRanges(_ place: Place, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
+    private func acquireRanges(_ place: ClusterMembership, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
         try await waitUntilStaleRowsAreGone(parts)
         healWhileJoining(parts)
-        try await takeTokens(parts.local, place, parts.ring, changes)
+        try await acquireTokens(parts.local, place, parts.ring, changes)
         try await fillGainedRanges(parts)
         try await beginViews(parts)
     }
 
     /// Starts the background tasks that run for the life of the node.
-    private func begin(_ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement) -> Node {
+    private func begin(_ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement) -> Node {
         parts.repair.begin(place.messages.service, parts.gossip.liveness, host, configuration.continuousRepair)
         let load = NodeLoad(of: parts.engine, place.metadata, through: parts.gossip, on: host)
         open.add(.load) { await load.stop() }
@@ -187,7 +187,7 @@ struct NodeStart {
         log.info(
             "Startup complete",
             metadata: ["cluster.name": "\(parts.local.clusterName)", "host.id": "\(parts.local.hostID)"])
-        let settling = KeySettling(group: parts.group, host: host, log: log).start()
+        let settling = LegacyKeyMigration(group: parts.group, host: host, log: log).start()
         let upgrades = UpgradeWatch(parts, logs.logger("cluster")).begin()
         let certificates = CertificateWatch(admin.certificates, host, log).begin()
         let chores: [any BackgroundWork] = [
@@ -196,7 +196,7 @@ struct NodeStart {
                 lag: parts.coordination.lag, metadata: place.metadata, condition: parts.condition, host: host
             ).begin(),
         ].compactMap(\.self)
-        open.add(.chores) {
+        open.add(.backgroundTasks) {
             for work in chores { work.cancel() }
             for work in chores { await work.wait() }
         }
@@ -204,9 +204,9 @@ struct NodeStart {
     }
 
     /// Connects the admin service, so that operators can observe the node before it accepts clients.
-    private func tell(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
+    private func connectAdmin(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
         context.runBackup.bind { [backups = parts.backups] plan, request in
-            try await BackupCommands(backups, request.login?.actor).execute(plan, request.cancellation)
+            try await BackupCommands(backups, request.login?.principal).execute(plan, request.cancellation)
         }
         try await admin.started(parts, logs)
         let history: any BackgroundWork = admin.beginHistory(of: parts)
@@ -214,12 +214,12 @@ struct NodeStart {
             history.cancel()
             await history.wait()
         }
-        admin.slowRequests.tell(logs.logger("sessions"))
+        admin.slowRequests.setLogger(logs.logger("sessions"))
         parts.keepSlowRequests(admin.slowRequests, from: configuration)
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
-        for case .damaged(let path, let reason) in await DurableRecord.mend(in: folder + "/metadata", disk: host.disk) {
+        for case .corrupt(let path, let reason) in await DurableRecord.restoreCorrupt(in: folder + "/metadata", disk: host.disk) {
             log.warning(
                 "Restored a corrupt file from its redundant copy",
                 metadata: ["path": "\(path)", "reason": "\(reason)"])
@@ -235,7 +235,7 @@ struct NodeStart {
     // MARK: The cluster
 
     /// This node's addresses, messaging and metadata as a member of the cluster.
-    struct Place {
+    struct ClusterMembership {
         let messages: NodeMessages
         let metadata: MetadataLog
         let follower: MetadataFollower
@@ -248,13 +248,13 @@ struct NodeStart {
 
     private var founding: MetadataLog.Founding {
         switch configuration[.foundCluster] {
-        case "always": .atOnce
+        case "always": .immediately
         case "never": .never
-        default: .whenNobodyHasOne
+        default: .afterWaitingForSeeds
         }
     }
 
-    private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws -> Place {
+    private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws -> ClusterMembership {
         let wanted = try await NodeAddresses.resolve(
             configuration[.listenAddress], configuration[.storagePort], host)
         let wantedNative = try await NodeAddresses.resolve(
@@ -275,7 +275,7 @@ struct NodeStart {
         messages.identify(local, at: internode, clusterID: UUID(high: 0, low: 0))
         let native = try await self.native(wantedNative)
         var metadataSettings = MetadataLog.Settings()
-        metadataSettings.foundingSchema = SystemTables.founding
+        metadataSettings.foundingSchema = SystemTables.initialSchema
         metadataSettings.founding = founding
         let metadata = MetadataLog(
             host: host, messenger: messages.service, directory: folder + "/metadata",
@@ -289,7 +289,7 @@ struct NodeStart {
         messages.listen(metadata)
         await metadata.whenMoved { messages.service.found($0, at: $1) }
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
-        let joinsAtOnce: @Sendable (ClusterMetadata) -> Bool = try mayJoinAtOnce(NodeID(local.hostID))
+        let joinsAtOnce: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
         log.info("Looking for the cluster", metadata: ["seeds": "\(configuration[.seeds])"])
         let found = try await metadata.start(
@@ -306,7 +306,7 @@ struct NodeStart {
             metadata: [
                 "cluster.id": "\(found.clusterID)", "epoch": "\(found.epoch)", "internode.address": "\(internode)",
             ])
-        return Place(
+        return ClusterMembership(
             messages: messages, metadata: metadata, follower: follower, internode: internode, listen: listen,
             wantedNative: wantedNative, native: native, seeds: seeds)
     }
@@ -322,12 +322,12 @@ struct NodeStart {
         let gossip: GossipLoop
         let hints: HintStore
         let delivery: HintDelivery
-        let condition: ConditionKeeper
+        let condition: HealthReporter
         let changes: NodeChanges
     }
 
     private func coordinate(
-        _ local: LocalNode, _ place: Place, _ engine: StorageEngine, _ repair: NodeRepair
+        _ local: LocalNode, _ place: ClusterMembership, _ engine: StorageEngine, _ repair: NodeRepair
     ) async throws -> DataParts {
         let id = NodeID(local.hostID)
         let liveness = Liveness(local: id)
@@ -335,12 +335,12 @@ struct NodeStart {
         let hints = try await HintStore.open(host: host, options: configuration.hints) { problem in
             hintLog.warning("Hints need attention", metadata: ["reason": "\(problem)"])
             switch problem {
-            case .lost, .damaged, .unreadable, .missing: repair.missed.noteEverything()
+            case .lost, .corrupt, .unreadable, .missing: repair.missed.noteEverything()
             default: break
             }
         }
         open.add(.hints) { await hints.close() }
-        if hints.mayHaveLost { repair.hintsWereLost() }
+        if hints.mayHaveLostHints { repair.hintsWereLost() }
         guard let paxos = PaxosTable(SystemTables.paxos) else {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
         }
@@ -373,38 +373,38 @@ struct NodeStart {
         )
         return DataParts(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
-            condition: ConditionKeeper(gossip, log),
+            condition: HealthReporter(gossip, log),
             changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
     }
 
     /// Measures this node's clock skew against its peers before clients connect.
     private func watchClocks(
-        _ local: LocalNode, _ place: Place, _ condition: ConditionKeeper
-    ) async throws -> ClockWatch {
+        _ local: LocalNode, _ place: ClusterMembership, _ condition: HealthReporter
+    ) async throws -> ClockSkewMonitor {
         let metadata: MetadataLog = place.metadata
         let log: Logger = logs.logger("cluster")
-        let watch = ClockWatch(
+        let watch = ClockSkewMonitor(
             clock: place.messages.clock.data, local: NodeID(local.hostID), host: host,
             messenger: place.messages.service, directory: configuration.dataDirectory + "/metadata",
             members: { metadata.current?.members.filter { $0.state != .left }.map(\.id) ?? [] },
             changed: { standing in
                 condition.note(.time, standing.fault)
-                NodeStart.tell(standing, log)
+                NodeStart.logClockSkew(standing, log)
             })
         open.add(.clocks) { await watch.stop() }
         try await watch.start()
         return watch
     }
 
-    private static func tell(_ standing: ClockStanding, _ log: Logger) {
-        for other in standing.others {
+    private static func logClockSkew(_ standing: ClockSkew, _ log: Logger) {
+        for other in standing.skewedPeers {
             log.warning(
                 "Clock skew between two nodes; synchronize the clocks, for example with NTP",
                 metadata: [
-                    "host.id": "\(other.node)", "its.clock": "\(ClockStanding.words(other.aheadMicroseconds))",
+                    "host.id": "\(other.node)", "its.clock": "\(ClockSkew.describeOffset(other.aheadMicroseconds))",
                 ])
         }
-        if standing.others.isEmpty { log.notice("Node clocks are synchronized again") }
+        if standing.skewedPeers.isEmpty { log.notice("Node clocks are synchronized again") }
     }
 
     // MARK: Clients
@@ -414,19 +414,19 @@ struct NodeStart {
         return group.executors.map { StatementService($0, authenticator, log) }
     }
 
-    private static func teller(_ sessions: [any ClientSessions], _ host: Host) -> @Sendable (Event) -> Void {
+    private static func eventBroadcaster(_ sessions: [any ClientSessions], _ host: Host) -> @Sendable (Event) -> Void {
         { event in
             for (index, shard) in sessions.enumerated() {
-                host.loops[index].execute { shard.tell(event) }
+                host.loops[index].execute { shard.broadcast(event) }
             }
         }
     }
 
-    private func schemaTeller(
+    private func schemaChangeBroadcaster(
         _ sessions: [any ClientSessions], _ admin: any NodeManagement
     ) -> @Sendable (SchemaChange) -> Void {
         let log: Logger = logs.logger("schema")
-        let tell: @Sendable (Event) -> Void = NodeStart.teller(sessions, host)
+        let tell: @Sendable (Event) -> Void = NodeStart.eventBroadcaster(sessions, host)
         return { change in
             log.info("The schema changed", metadata: change.metadata)
             admin.schemaChanged(change)
@@ -435,25 +435,25 @@ struct NodeStart {
     }
 
     /// Opens the client port and gossips readiness. Closes the port again once the node has left the ring.
-    private func openDoor(_ parts: Node.Parts, _ place: Place) async throws {
+    private func openClientPort(_ parts: Node.Parts, _ place: ClusterMembership) async throws {
         do {
             try await parts.group.run(on: 0) { executor in try await executor.restoreStatements() }
         } catch {
             log.warning(
                 "Prepared statements were invalidated; drivers prepare them again automatically",
-                metadata: ["reason": "\(StorageFailure.words(error))"])
+                metadata: ["reason": "\(StorageFailure.message(error))"])
         }
         try await beginAccess(parts)
         let log: Logger = self.log
         parts.ring.whenGone {
             log.warning("The node has left the ring and no longer accepts clients")
-            await parts.door.close()
-            await parts.letClientsFinish()
+            await parts.clientListener.close()
+            await parts.drainClients()
         }
-        try await parts.door.open()
-        log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.door.address)"])
-        try await place.metadata.clientsConnect(at: try await native(parts.door.address))
+        try await parts.clientListener.open()
+        log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.clientListener.address)"])
+        try await place.metadata.setNativeAddress(at: try await native(parts.clientListener.address))
         // An operator may have closed the port meanwhile.
-        if await parts.door.isOpen { parts.gossip.publish(.nativeReady, "true") }
+        if await parts.clientListener.isOpen { parts.gossip.publish(.nativeReady, "true") }
     }
 }

@@ -17,7 +17,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
     private let holds: PurgeHolds
     private let host: Host
 
-    private static let schemaPatience: Duration = .seconds(10)
+    private static let schemaTimeout: Duration = .seconds(10)
 
     init(
         source: StreamSource, receiver: StreamReceiver, engine: StorageEngine, metadata: MetadataLog, local: NodeID,
@@ -65,7 +65,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
     private func waitForTables(of schema: Schema) async throws {
         if applied.epoch >= schema.epoch { return }
         let work = LoopWork<Bool, any Error>("wait for the schema", on: host.loops[0], of: host) { [applied, host] in
-            await applied.wait(for: schema.epoch, within: NodeStreams.schemaPatience, on: host.loops[0])
+            await applied.wait(for: schema.epoch, within: NodeStreams.schemaTimeout, on: host.loops[0])
         }
         guard try await work.value() else {
             throw SchemaNotApplied(

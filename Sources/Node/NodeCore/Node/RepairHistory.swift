@@ -51,7 +51,7 @@ package final class RepairHistory: Sendable {
         self.host = parts.host
         self.local = NodeID(parts.local.hostID)
         self.placementEpoch = parts.metadata.current?.placementEpoch
-        self.isKept = !options.manner.isPreview
+        self.isKept = !options.repairStrategy.isPreview
     }
 
     // MARK: The repair
@@ -97,7 +97,7 @@ package final class RepairHistory: Sendable {
         }
         let message: String =
             report.state == .cancelled
-            ? "The repair was cancelled" : report.obstacles.map(\.words).joined(separator: "; ")
+            ? "The repair was cancelled" : report.obstacles.map(\.message).joined(separator: "; ")
         let failures: String = report.failures.joined(separator: "\n")
         await write(
             RepairHistory.failure, common + [RepairHistory.text(message), RepairHistory.text(failures), id])
@@ -136,7 +136,7 @@ package final class RepairHistory: Sendable {
                 RepairHistory.time(range.startedAtMicroseconds), RepairHistory.time(range.endedAtMicroseconds),
                 range.failure.map { failure in
                     RepairHistory.text(
-                        failure.words { NodeRepair.name(of: $0, in: members) })
+                        failure.message { NodeRepair.name(of: $0, in: members) })
                 } ?? .unset,
             ])
         state.withLock { $0.failureCount = isDone ? 0 : $0.failureCount + 1 }

@@ -39,19 +39,19 @@ final class SeedDirectory: Sendable {
                 for address in short.isEmpty ? all : short where !found.addresses.contains(address) {
                     found.addresses.append(address)
                 }
-                if all.isEmpty { found.unknownNames.append(name) }
+                if all.isEmpty { found.unresolvedNames.append(name) }
             } catch {
-                found.unknownNames.append(name)
+                found.unresolvedNames.append(name)
             }
         }
         let isNews: Bool = state.withLock { state in
-            defer { (state.latest, state.unknownNames) = (found, found.unknownNames) }
-            return state.unknownNames != found.unknownNames
+            defer { (state.latest, state.unknownNames) = (found, found.unresolvedNames) }
+            return state.unknownNames != found.unresolvedNames
         }
-        if isNews, !found.unknownNames.isEmpty {
+        if isNews, !found.unresolvedNames.isEmpty {
             log.warning(
                 "Cannot resolve some seeds; using the others and retrying these",
-                metadata: ["seeds": "\(found.unknownNames.joined(separator: ", "))"])
+                metadata: ["seeds": "\(found.unresolvedNames.joined(separator: ", "))"])
         }
         return found
     }

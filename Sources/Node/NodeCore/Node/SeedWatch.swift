@@ -11,20 +11,20 @@ struct SeedWatch: Sendable {
     let liveness: Liveness
     let seeds: SeedDirectory
     let host: Host
-    let condition: ConditionKeeper
+    let condition: HealthReporter
     let log: Logger
     /// Called when the node must restart in order to join its seeds' cluster.
     let startAgain: (@Sendable () -> Void)?
 
-    private static let pause: Duration = .seconds(2)
-    private static let longestPause: Duration = .seconds(30)
+    private static let pollInterval: Duration = .seconds(2)
+    private static let maximumBackoff: Duration = .seconds(30)
 
     func begin() -> any BackgroundWork {
         host.background.run("watch seeds", on: host.loops[0]) { await run() }
     }
 
     private func run() async {
-        var pause: Duration = SeedWatch.pause
+        var pause: Duration = SeedWatch.pollInterval
         var reported: Set<UUID> = []
         var refused: Set<SocketAddress> = []
         // Normally a seed is asked only until it responds, because the response carries the full cluster metadata.
@@ -39,7 +39,7 @@ struct SeedWatch: Sendable {
             noteMajority(canDecide, present)
             let isLost: Bool = !canDecide || !seesMost(of: present)
             guard present.isUnused || isLost || !haveAllAnswered else {
-                pause = SeedWatch.pause
+                pause = SeedWatch.pollInterval
                 continue
             }
             let known: SeedAddresses = await seeds.resolve()
@@ -47,19 +47,19 @@ struct SeedWatch: Sendable {
             if !isLost, !present.isUnused { asked.addresses.removeAll { answered.contains($0) } }
             let found: MetadataLog.SeedSurvey = await metadata.survey(asked)
             answered.formUnion(asked.addresses.filter { !found.silent.contains($0) })
-            haveAllAnswered = known.unknownNames.isEmpty && answered.isSuperset(of: known.addresses)
+            haveAllAnswered = known.unresolvedNames.isEmpty && answered.isSuperset(of: known.addresses)
             for (seed, reason) in found.refusals where refused.insert(seed).inserted {
                 log.error(
                     "A seed does not belong to this node's cluster",
                     metadata: ["seed": "\(seed)", "reason": "\(reason)"])
             }
-            if let (seed, other) = found.others.first(where: { present.givesWay(to: $0.cluster) }) {
+            if let (seed, other) = found.others.first(where: { present.yields(to: $0.cluster) }) {
                 log.warning(
                     "This node founded a single-node cluster, but a seed belongs to another cluster; joining that one",
                     metadata: ["seed": "\(seed)", "cluster.id": "\(other.clusterID)"])
                 if let startAgain { return startAgain() }
             }
-            for (seed, other) in found.others where !other.givesWay(to: present) {
+            for (seed, other) in found.others where !other.yields(to: present) {
                 guard reported.insert(other.clusterID).inserted else { continue }
                 log.error(
                     "A seed belongs to a different cluster with the same name; the two do not share data",
@@ -69,7 +69,7 @@ struct SeedWatch: Sendable {
                     ])
             }
             // No backoff while peers are missing: a node with a new address must be found within seconds.
-            pause = isLost && !present.isUnused ? SeedWatch.pause : min(pause * 2, SeedWatch.longestPause)
+            pause = isLost && !present.isUnused ? SeedWatch.pollInterval : min(pause * 2, SeedWatch.maximumBackoff)
         }
     }
 

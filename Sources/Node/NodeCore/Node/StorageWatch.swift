@@ -18,10 +18,10 @@ final class StorageWatch: Sendable {
         var hasLogFailed = false
         var whenLogFails: (@Sendable () -> Void)?
         var whenRefusing: (@Sendable (StorageError?) -> Void)?
-        var whenLost: (@Sendable (SetAsideFile) -> Void)?
-        var whenDamageChanges: (@Sendable () -> Void)?
+        var whenLost: (@Sendable (QuarantinedSSTable) -> Void)?
+        var whenCorruptionChanges: (@Sendable () -> Void)?
         /// Losses reported before `whenLost` was set.
-        var lost: [SetAsideFile] = []
+        var lost: [QuarantinedSSTable] = []
     }
 
     private let log: Logger
@@ -45,12 +45,12 @@ final class StorageWatch: Sendable {
     /// Calls `act` with the reason when writes are rejected, immediately if they already are, and with nil on recovery.
     func whenRefusing(_ health: StorageHealth, _ act: @escaping @Sendable (StorageError?) -> Void) {
         state.withLock { $0.whenRefusing = act }
-        if let reason = health.refusal { act(reason) }
+        if let reason = health.writeRejection { act(reason) }
     }
 
     /// Calls `act` for each corrupt file once its lost ranges are known, including files reported earlier.
-    func whenLost(_ act: @escaping @Sendable (SetAsideFile) -> Void) {
-        let former: [SetAsideFile] = state.withLock { state in
+    func whenLost(_ act: @escaping @Sendable (QuarantinedSSTable) -> Void) {
+        let former: [QuarantinedSSTable] = state.withLock { state in
             state.whenLost = act
             defer { state.lost = [] }
             return state.lost
@@ -59,31 +59,31 @@ final class StorageWatch: Sendable {
     }
 
     /// Calls `act` now, and whenever the set of incomplete ranges may have changed.
-    func whenDamageChanges(_ act: @escaping @Sendable () -> Void) {
-        state.withLock { $0.whenDamageChanges = act }
+    func whenCorruptionChanges(_ act: @escaping @Sendable () -> Void) {
+        state.withLock { $0.whenCorruptionChanges = act }
         act()
     }
 
-    func hear(_ event: StorageEvent) {
-        tell(event)
+    func handle(_ event: StorageEvent) {
+        logEvent(event)
         switch event {
-        case .fileSetAside, .tokensLost, .damageResolved: state.withLock { $0.whenDamageChanges }?()
+        case .sstableQuarantined, .tokensLost, .corruptionResolved: state.withLock { $0.whenCorruptionChanges }?()
         default: break
         }
     }
 
-    private func tell(_ event: StorageEvent) {
+    private func logEvent(_ event: StorageEvent) {
         switch event {
         case .flushFailed(let table, let error):
             warn("Memtable flush failed; retrying every second", "flush", table, error)
-        case .mergeFailed(let table, let error): warn("Compaction failed", "merge", table, error)
+        case .compactionFailed(let table, let error): warn("Compaction failed", "merge", table, error)
         case .indexFailed(let table, let index, let error):
-            say(
+            logLimited(
                 .warning, "An index file is missing or incomplete; queries are slower until it is rebuilt",
                 key: "index \(table).\(index)",
-                ["table.name": "\(table)", "index.name": "\(index)", "reason": "\(StorageFailure.words(error))"])
+                ["table.name": "\(table)", "index.name": "\(index)", "reason": "\(StorageFailure.message(error))"])
         case .analyzerUnusable(let table, let index, let reason):
-            say(
+            logLimited(
                 .error,
                 "This node cannot use a full-text index; upgrade the node, or create the index with other options",
                 key: "analyzer \(table).\(index)",
@@ -91,54 +91,54 @@ final class StorageWatch: Sendable {
         case .backupFailed(let table, let error):
             warn("A backup or snapshot is incomplete", "backup", table, error)
         case .spaceIsLow(let path, let free):
-            say(
+            logLimited(
                 .warning, "The disk is nearly full", key: "space \(path)",
                 ["data.directory": "\(path)", "free.bytes": "\(free)"])
-        case .writesRefused(let reason): state.withLock { $0.whenRefusing }?(reason)
-        case .writesTaken: state.withLock { $0.whenRefusing }?(nil)
-        case .writesSlowed(let shard, let count):
-            say(
+        case .writesRejected(let reason): state.withLock { $0.whenRefusing }?(reason)
+        case .writesAccepted: state.withLock { $0.whenRefusing }?(nil)
+        case .writesThrottled(let shard, let count):
+            logLimited(
                 .warning,
                 "Compaction is falling behind, so writes are throttled; see nodetool compactionstats",
                 key: "pace \(shard)", ["shard": "\(shard)", "sstables.waiting": "\(count)"])
-        case .writesAtFullSpeed(let shard):
-            say(
+        case .writesUnthrottled(let shard):
+            logLimited(
                 .notice, "Compaction has caught up; writes are no longer throttled", key: "speed \(shard)",
                 ["shard": "\(shard)"])
         case .logFailed(let error, isFinal: false):
-            say(
+            logLimited(
                 .error, "A commit log write failed; the affected writes are being persisted elsewhere", key: "log",
-                ["reason": "\(StorageFailure.words(error))"])
+                ["reason": "\(StorageFailure.message(error))"])
         case .logFailed(let error, isFinal: true): logFailed(error)
-        case .fileSetAside(let file): setAside(file)
+        case .sstableQuarantined(let file): setAside(file)
         case .tokensLost(let file): lost(file)
-        case .damageResolved: break
-        case .snapshotsGaveWay(let names): snapshotsGaveWay(names)
-        case .patrolFailed(let shard, let error):
-            say(
+        case .corruptionResolved: break
+        case .snapshotsEvicted(let names): snapshotsEvicted(names)
+        case .scrubberFailed(let shard, let error):
+            logLimited(
                 .error, "Background verification cannot read SSTables; retrying every minute",
                 key: "patrol \(shard)",
-                ["shard": "\(shard)", "reason": "\(StorageFailure.words(error))"])
-        case .copyTaken(let damage):
+                ["shard": "\(shard)", "reason": "\(StorageFailure.message(error))"])
+        case .restoredFromCopy(let damage):
             log.warning(
                 "Restored a corrupt file from its redundant copy",
-                metadata: ["reason": "\(StorageFailure.words(damage))"])
-        case .fileRenewed(let file):
+                metadata: ["reason": "\(StorageFailure.message(damage))"])
+        case .sstableRewritten(let file):
             log.notice(
                 "Repaired a corrupt SSTable without data loss",
                 metadata: ["sstable.path": "\(file.path)", "table.name": "\(file.name)"])
         }
     }
 
-    private func setAside(_ file: SetAsideFile) {
+    private func setAside(_ file: QuarantinedSSTable) {
         guard file.gainedSeconds == nil else {
-            return say(
+            return logLimited(
                 .warning,
                 "Ranges were gained without streaming; they are incomplete until self-healing has fetched them",
                 key: "gained \(file.name)", ["table.name": "\(file.name)"])
         }
         if case .damaged(_, _, RestoreStaging.missedReason) = file.reason {
-            return say(
+            return logLimited(
                 .warning,
                 "A table was restored while this node was down; it is incomplete until self-healing has fetched it",
                 key: "restored \(file.name)", ["table.name": "\(file.name)"])
@@ -147,11 +147,11 @@ final class StorageWatch: Sendable {
             "An SSTable is corrupt: it is quarantined, and its readable data is still served",
             metadata: [
                 "sstable.path": "\(file.path)", "table.name": "\(file.name)",
-                "reason": "\(StorageFailure.words(file.reason))",
+                "reason": "\(StorageFailure.message(file.reason))",
             ])
     }
 
-    private func snapshotsGaveWay(_ names: [String]) {
+    private func snapshotsEvicted(_ names: [String]) {
         log.warning(
             "Automatic snapshots were removed early because the disk is short of space",
             metadata: ["snapshots": "\(names.joined(separator: ", "))"])
@@ -165,12 +165,12 @@ final class StorageWatch: Sendable {
         guard act.isFirst else { return }
         log.critical(
             "The commit log failed; writes are rejected until the node is restarted",
-            metadata: ["reason": "\(StorageFailure.words(error))"])
+            metadata: ["reason": "\(StorageFailure.message(error))"])
         act.body?()
     }
 
-    private func lost(_ file: SetAsideFile) {
-        let act: (@Sendable (SetAsideFile) -> Void)? = state.withLock { state in
+    private func lost(_ file: QuarantinedSSTable) {
+        let act: (@Sendable (QuarantinedSSTable) -> Void)? = state.withLock { state in
             if state.whenLost == nil { state.lost.append(file) }
             return state.whenLost
         }
@@ -178,12 +178,12 @@ final class StorageWatch: Sendable {
     }
 
     private func warn(_ words: Logger.Message, _ kind: String, _ table: String, _ error: StorageError) {
-        say(
+        logLimited(
             .error, words, key: "\(kind) \(table)",
-            ["table.name": "\(table)", "reason": "\(StorageFailure.words(error))"])
+            ["table.name": "\(table)", "reason": "\(StorageFailure.message(error))"])
     }
 
-    private func say(_ level: Logger.Level, _ words: Logger.Message, key: String, _ metadata: Logger.Metadata) {
+    private func logLimited(_ level: Logger.Level, _ words: Logger.Message, key: String, _ metadata: Logger.Metadata) {
         let suppressed: Int? = state.withLock { state in
             if state.limiters.count > StorageWatch.limiterCountLimit { state.limiters = [:] }
             return state.limiters[key, default: LogLimiter(intervalNanoseconds: StorageWatch.intervalNanoseconds)]
@@ -200,8 +200,8 @@ extension Node.Parts {
     /// Permanently stops the native transport and gossip. The admin port stays available.
     func leaveService() async {
         gossip.publish(.nativeReady, "false")
-        await door.close()
-        await letClientsFinish()
+        await clientListener.close()
+        await drainClients()
         await gossip.stop()
         log.critical(
             "Stopped the native transport and gossip; restart the node to resume service",

@@ -10,7 +10,7 @@ struct UpgradeWatch {
     private let log: Logger
 
     private static let period: Duration = .seconds(5)
-    private static let patience: Duration = .seconds(5)
+    private static let changeTimeout: Duration = .seconds(5)
 
     init(_ parts: Node.Parts, _ log: Logger) {
         self.parts = parts
@@ -30,7 +30,7 @@ struct UpgradeWatch {
                 try await parts.host.time.sleep(for: UpgradeWatch.period)
             } catch { return }
             guard let present = parts.metadata.current, present.formats < parts.configuration.formats else { continue }
-            let standing: UpgradeStanding = await parts.standing(present)
+            let standing: UpgradeStatus = await parts.upgradeStatus(present)
             guard let next = standing.next, let due = standing.dueSeconds(after: parts.upgradeDelay) else {
                 seen = nil
                 continue
@@ -41,19 +41,19 @@ struct UpgradeWatch {
                 announce(next, due)
             }
             let waited: Duration = .nanoseconds(Int64(clamping: now &- (seen?.at ?? now)))
-            if waited >= parts.upgradeDelay, standing.decider == NodeID(parts.local.hostID) { await goOn(standing) }
+            if waited >= parts.upgradeDelay, standing.proposer == NodeID(parts.local.hostID) { await upgradeFormats(standing) }
         }
     }
 
-    private func announce(_ next: Formats, _ due: Int64) {
+    private func announce(_ next: FormatVersion, _ due: Int64) {
         log.notice(
             "All nodes support newer formats. After the cluster upgrades to them, nodes cannot be downgraded to the previous release",
             metadata: ["formats": "\(next)", "at": "\(TimestampText.text(due * 1_000))"])
     }
 
-    private func goOn(_ standing: UpgradeStanding) async {
+    private func upgradeFormats(_ standing: UpgradeStatus) async {
         do {
-            _ = try await parts.metadata.change(timeout: UpgradeWatch.patience) { standing.goingOn(from: $0) }
+            _ = try await parts.metadata.change(timeout: UpgradeWatch.changeTimeout) { standing.upgrading(from: $0) }
         } catch {
             // There may be no majority. The next iteration retries.
         }
@@ -64,9 +64,9 @@ extension Node.Parts {
     package var upgradeDelay: Duration { configuration[.upgradeDelay] }
 
     /// Returns the cluster's upgrade status as this node sees it.
-    package func standing(_ metadata: ClusterMetadata) async -> UpgradeStanding {
+    package func upgradeStatus(_ metadata: ClusterMetadata) async -> UpgradeStatus {
         let liveness: Liveness = gossip.liveness
-        return UpgradeStanding(metadata, told: await gossip.endpoints()) {
+        return UpgradeStatus(metadata, told: await gossip.endpoints()) {
             $0 == NodeID(local.hostID) || liveness.isAlive($0)
         }
     }

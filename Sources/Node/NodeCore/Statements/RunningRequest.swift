@@ -37,8 +37,8 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
         self.arrivedNanoseconds = arrivedNanoseconds
     }
 
-    package var shownText: String {
-        String(decoding: StatementSecrets.hidden(text).utf8.prefix(RunningRequest.textByteCount), as: UTF8.self)
+    package var displayText: String {
+        String(decoding: StatementSecrets.redacted(text).utf8.prefix(RunningRequest.textByteCount), as: UTF8.self)
     }
 
     /// A job may finish before it is cancelled, so only its outcome decides the response.
@@ -53,7 +53,7 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
         cancellation.cancel()
         if awaitsJob { return }
         #if PLANTS
-        if Plant.isOn(.cancelReturnsPartialResult) {
+        if InjectedBug.isEnabled(.cancelReturnsPartialResult) {
             self.cancellation = nil
             return
         }
@@ -80,6 +80,6 @@ package struct RequestInProgress: Sendable, Hashable {
         number = request.number
         queuedMicroseconds = Int(clamping: (began &- request.arrivedNanoseconds) / 1_000)
         runningMicroseconds = Int(clamping: (now &- began) / 1_000)
-        text = request.shownText
+        text = request.displayText
     }
 }

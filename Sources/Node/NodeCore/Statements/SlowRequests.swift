@@ -84,7 +84,7 @@ package final class SlowRequests: Sendable {
         self.time = time
     }
 
-    package func tell(_ log: Logger) { state.withLock { $0.log = log } }
+    package func setLogger(_ log: Logger) { state.withLock { $0.log = log } }
 
     /// Newest first.
     package var all: [SlowRequest] {

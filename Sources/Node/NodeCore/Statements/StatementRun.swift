@@ -18,7 +18,7 @@ package struct StatementRun {
     private let client: any StatementClient
     private let executor: ShardExecutor
     private var trace: RequestTrace?
-    private var told: TracedRequest?
+    private var tracedRequest: TracedRequest?
     private var isTraceStored: Bool = false
     /// Set when the node knows that its cluster metadata is out of date.
     var staleness: StaleMetadata?
@@ -49,17 +49,17 @@ package struct StatementRun {
         // Export the traces that the application has sampled, so that the shared collector gets both sides.
         let isExported: Bool = parent?.isSampled == true && executor.node.exportTrace != nil
         guard isStored || isExported else { return nil }
-        told = TracedRequest(client: client.address?.host ?? [127, 0, 0, 1])
-        told?.parent = parent
+        tracedRequest = TracedRequest(client: client.address?.host ?? [127, 0, 0, 1])
+        tracedRequest?.parent = parent
         isTraceStored = isStored
         trace = executor.makeTrace()
         return trace
     }
 
     func endTrace(_ failure: CQLError?) {
-        guard let trace, var told else { return }
-        told.errorCode = failure?.code
-        executor.keep(trace, of: told, isStored: isTraceStored)
+        guard let trace, var tracedRequest else { return }
+        tracedRequest.errorCode = failure?.code
+        executor.saveTrace(trace, of: tracedRequest, isStored: isTraceStored)
     }
 
     // MARK: Statements
@@ -76,13 +76,13 @@ package struct StatementRun {
         running.text = text
         let context: RequestContext = self.context(try options())
         describe("Execute CQL3 query", text, context)
-        trace?.add("Parsing \(StatementSecrets.hidden(text))")
+        trace?.add("Parsing \(StatementSecrets.redacted(text))")
         let statement: PreparedStatement = try executor.parse(text, keyspace: context.keyspace)
         running.statements = [statement]
         trace?.add("Preparing statement")
         let bound: [TermValue] = try values(statement)
         executor.requests.noteStatement(isPrepared: false)
-        return try await carryOut(statement, bound, context)
+        return try await perform(statement, bound, context)
     }
 
     /// Prepares a statement in `keyspace`, or in the client's current keyspace if that is nil.
@@ -90,8 +90,8 @@ package struct StatementRun {
         _ text: String, keyspace: @autoclosure () throws -> String?
     ) async throws -> PreparedStatement {
         running.text = text
-        told?.request = "Preparing CQL3 query"
-        told?.parameters = [("query", text)]
+        tracedRequest?.request = "Preparing CQL3 query"
+        tracedRequest?.parameters = [("query", text)]
         let keyspace: String? = try keyspace() ?? client.keyspace
         trace?.add("Preparing statement")
         let statement: PreparedStatement = try await executor.prepare(text, keyspace: keyspace)
@@ -110,7 +110,7 @@ package struct StatementRun {
         describe("Execute CQL3 prepared query", statement.text, context)
         let bound: [TermValue] = try values()
         executor.requests.noteStatement(isPrepared: true)
-        return try await carryOut(statement, bound, context)
+        return try await perform(statement, bound, context)
     }
 
     // MARK: Batches
@@ -181,14 +181,14 @@ package struct StatementRun {
     private mutating func describe(_ request: String, _ query: String, _ context: RequestContext) {
         running.consistency = context.consistency
         guard trace != nil else { return }
-        told?.request = request
-        told?.parameters = [
+        tracedRequest?.request = request
+        tracedRequest?.parameters = [
             ("consistency_level", context.consistency.name), ("page_size", String(max(0, context.pageSize))),
             ("query", query), ("serial_consistency_level", context.serialConsistency.name),
         ]
     }
 
-    private mutating func carryOut(
+    private mutating func perform(
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
     ) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor

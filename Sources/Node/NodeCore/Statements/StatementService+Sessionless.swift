@@ -40,7 +40,7 @@ extension StatementService {
         }
         let client: SessionlessClient = SessionlessClient(
             self, address: address, login: try await logIn(credentials, from: address))
-        let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
+        let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         var result: QueryResult = .void
         let failure: CQLError? = await run(arrived(.statement, from: address), for: client) { run in
             guard closings == closingCount else {

@@ -57,7 +57,7 @@ package final class StatementService: @unchecked Sendable {
         self.log = log
         self.running = RunningRequests(executor)
         let services = ClientServices(registry: running) { [weak self] earlier, address in
-            guard let self else { throw Actor.anonymous }
+            guard let self else { throw Principal.anonymous }
             return try self.login(after: earlier, from: address)
         }
         executor.clientServices.bind(services)
@@ -69,17 +69,17 @@ package final class StatementService: @unchecked Sendable {
     ///
     /// - Throws: if the role no longer exists, or may not log in from `address`.
     package func login(as role: String, from address: SocketAddress) throws(CQLError) -> Login {
-        guard let known = authenticator.rules.roles[role], let login = login(of: role) else { throw Actor.anonymous }
+        guard let known = authenticator.rules.roles[role], let login = login(of: role) else { throw Principal.anonymous }
         if let refusal = authenticator.refusal(of: known, from: address) { throw refusal }
         return login
     }
 
     /// Returns the current permissions of a client that logged in under earlier rules.
     package func login(after earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
-        let role: String = earlier.actor.role
+        let role: String = earlier.principal.role
         // A role that was dropped and recreated is a different role.
-        guard authenticator.rules.roles[role]?.madeEpoch == earlier.actor.rules.roles[role]?.madeEpoch else {
-            throw Actor.anonymous
+        guard authenticator.rules.roles[role]?.creationEpoch == earlier.principal.rules.roles[role]?.creationEpoch else {
+            throw Principal.anonymous
         }
         return try login(as: role, from: address)
     }
@@ -91,7 +91,7 @@ package final class StatementService: @unchecked Sendable {
 
     private func login(of role: String) -> Login? {
         if let known = logins[role] { return known }
-        guard let actor = authenticator.actor(role) else { return nil }
+        guard let actor = authenticator.principal(role) else { return nil }
         let login: Login = Login(actor)
         logins[role] = login
         return login
@@ -133,7 +133,7 @@ package final class StatementService: @unchecked Sendable {
         // The read may have been cancelled after its last check. From here on its outcome is fixed.
         if request.cancellation.take()?.isCancelled == true, !request.awaitsJob { failure = ReadCancellation.error }
         run.endTrace(failure)
-        await audit?.note(request, failure, role: client.login?.actor.role, keyspace: client.keyspace)
+        await audit?.note(request, failure, role: client.login?.principal.role, keyspace: client.keyspace)
         ended(request, rowCount: run.rowCount)
         return failure
     }

@@ -22,7 +22,7 @@ final class TraceExporter: Sendable {
     private static let retryAfterLimitSeconds: Int = 30
 
     private struct State {
-        var waiting: [TraceStory] = []
+        var waiting: [CompletedTrace] = []
         var lostCount = 0
         var isSending = false
         var limiter = LogLimiter()
@@ -49,7 +49,7 @@ final class TraceExporter: Sendable {
         self.log = log
     }
 
-    func take(_ story: TraceStory) {
+    func enqueue(_ story: CompletedTrace) {
         let mustBegin: Bool = state.withLock { state in
             if state.waiting.count < TraceExporter.queueLimit {
                 state.waiting.append(story)
@@ -66,7 +66,7 @@ final class TraceExporter: Sendable {
     private func send() async {
         while true {
             do { try await host.time.sleep(for: TraceExporter.interval) } catch { return }
-            let (stories, lostCount): ([TraceStory], Int) = state.withLock { state in
+            let (stories, lostCount): ([CompletedTrace], Int) = state.withLock { state in
                 defer { (state.waiting, state.lostCount) = ([], 0) }
                 if state.waiting.isEmpty { state.isSending = false }
                 return (state.waiting, state.lostCount)
@@ -78,10 +78,10 @@ final class TraceExporter: Sendable {
                 let answer: HTTPResponse = try await deliver(body)
                 reason = TraceExporter.loss(in: answer)
             } catch {
-                reason = TraceExporter.words(error)
+                reason = TraceExporter.message(error)
             }
-            if let reason { tell(reason, stories.count + lostCount) }
-            if reason == nil, lostCount > 0 { tell("the export queue is full", lostCount) }
+            if let reason { logLoss(reason, stories.count + lostCount) }
+            if reason == nil, lostCount > 0 { logLoss("the export queue is full", lostCount) }
         }
     }
 
@@ -94,13 +94,13 @@ final class TraceExporter: Sendable {
                 return answer
             }
             retryCount += 1
-            let pause: Duration = TraceExporter.pause(after: answer, retryCount: retryCount)
+            let pause: Duration = TraceExporter.backoff(after: answer, retryCount: retryCount)
             do { try await host.time.sleep(for: pause) } catch { return answer }
         }
     }
 
     /// The exponential backoff, or the collector's Retry-After if that is longer.
-    static func pause(after answer: HTTPResponse, retryCount: Int) -> Duration {
+    static func backoff(after answer: HTTPResponse, retryCount: Int) -> Duration {
         max(interval * (1 << retryCount), .seconds(min(answer.retryAfterSeconds ?? 0, retryAfterLimitSeconds)))
     }
 
@@ -113,7 +113,7 @@ final class TraceExporter: Sendable {
         return "it rejected \(count) spans"
     }
 
-    private static func words(_ error: AdminClientError) -> String {
+    private static func message(_ error: AdminClientError) -> String {
         switch error {
         case .refused: "connection refused"
         case .timedOut: "it does not respond"
@@ -123,7 +123,7 @@ final class TraceExporter: Sendable {
         }
     }
 
-    private func tell(_ reason: String, _ count: Int) {
+    private func logLoss(_ reason: String, _ count: Int) {
         guard let suppressed = state.withLock({ $0.limiter.admits(host.time.monotonicNanoseconds) }) else { return }
         log.warning(
             "Cannot export traces to the collector",
@@ -142,7 +142,7 @@ struct TraceEndpoint: Sendable, Equatable {
     let path: String
     let query: [HTTPRequest.Parameter]
 
-    private static let usualPort: UInt16 = 4_318
+    private static let defaultPort: UInt16 = 4_318
 
     /// - Throws: an error that shows the expected format.
     init(_ text: String) throws(ConfigurationError) {
@@ -170,7 +170,7 @@ struct TraceEndpoint: Sendable, Equatable {
         let name: Substring = authority[..<(colon ?? authority.endIndex)]
         host = String(name.hasPrefix("[") && name.hasSuffix("]") ? name.dropFirst().dropLast() : name)
         let number: UInt16? = colon.map { UInt16(authority[authority.index(after: $0)...]) ?? 0 }
-        port = number ?? TraceEndpoint.usualPort
+        port = number ?? TraceEndpoint.defaultPort
         guard !host.isEmpty, port > 0, !host.contains(where: { $0 == "@" || $0.isWhitespace }) else { throw wrong }
     }
 }

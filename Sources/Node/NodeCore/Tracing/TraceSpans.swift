@@ -13,7 +13,7 @@ struct TraceSpans: Sendable {
     let entropy: any Entropy
 
     /// Builds an ExportTraceServiceRequest (opentelemetry-proto).
-    func message(of stories: [TraceStory]) -> JSONValue {
+    func message(of stories: [CompletedTrace]) -> JSONValue {
         let resource: JSONValue = .record([
             "attributes": .array([
                 Self.attribute("service.name", "martlet"), Self.attribute("service.instance.id", "\(hostID)"),
@@ -25,7 +25,7 @@ struct TraceSpans: Sendable {
         return .record(["resourceSpans": .array([.record(["resource": resource, "scopeSpans": .array([scope])])])])
     }
 
-    private func spans(of story: TraceStory) -> [JSONValue] {
+    private func spans(of story: CompletedTrace) -> [JSONValue] {
         let traceID: String = story.request.parent?.traceID ?? Self.digits(story.id.high) + Self.digits(story.id.low)
         let own: String = makeID()
         let state: String? = story.request.parent?.state
@@ -81,7 +81,7 @@ struct TraceSpans: Sendable {
     }
 
     /// Removes the literal values from the statement in a "Parsing" trace event.
-    private static func words(_ activity: String) -> String {
+    private static func redacted(_ activity: String) -> String {
         let start = "Parsing "
         return activity.hasPrefix(start) ? start + StatementShape.of(String(activity.dropFirst(start.count))) : activity
     }
@@ -109,7 +109,7 @@ struct TraceSpans: Sendable {
                     events.sorted { $0.wallMicroseconds < $1.wallMicroseconds }.map { event in
                         .record([
                             "timeUnixNano": time(event.wallMicroseconds),
-                            "name": .string(words(event.activity)),
+                            "name": .string(redacted(event.activity)),
                         ])
                     })),
         ]

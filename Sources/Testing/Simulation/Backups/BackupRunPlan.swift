@@ -32,8 +32,8 @@ struct BackupRunPlan {
             nodeCount: generator.pick((1...5).filter { $0 != nodeCount }), copyCount: 1 + generator.below(3))
         self.otherShardCount = 1 + generator.below(3)
         var faults: FaultPlan = options.plan ?? BackupRunPlan.faults(&generator, shape.nodeCount, length)
-        if options.isDamaging ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0 {
-            faults = faults.damaging(&generator, nodeCount: shape.nodeCount, lengthMilliseconds: length)
+        if options.injectsCorruption ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0 {
+            faults = faults.addingCorruption(&generator, nodeCount: shape.nodeCount, lengthMilliseconds: length)
         }
         self.faults = faults
         self.storeDelay = .milliseconds(generator.pick([5, 40, 100]))
@@ -58,7 +58,7 @@ struct BackupRunPlan {
     /// Generates faults without clock faults, because backup and AS OF times are only as exact as the clocks.
     private static func faults(_ generator: inout SeededGenerator, _ nodeCount: Int, _ length: Int) -> FaultPlan {
         var events: [FaultEvent] = FaultPlan.drawn(&generator, nodeCount: nodeCount, lengthMilliseconds: length).events
-        events.removeAll { FaultPlan([$0]).isAboutClocks }
+        events.removeAll { FaultPlan([$0]).hasOnlyClockFaults }
         for _ in 0..<generator.below(5) {
             let duration: Int = 200 + generator.below(5_000)
             events.append(

@@ -19,7 +19,7 @@ final class RecoveryCluster: @unchecked Sendable {
             settings: BackupRun.settings(seed, options))
         var generator: SeededGenerator = cluster.world.makeGenerator()
         let clock: HistoryClock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
-        let driver: FaultDriver = FaultDriver(cluster, NodeKeeper(cluster, clock), clock)
+        let driver: FaultDriver = FaultDriver(cluster, SimulatedNodeSupervisor(cluster, clock), clock)
         let console: OperatorConsole = OperatorConsole(cluster, driver, clock, generator.split(), hasFaults: false)
         self.session = BackupSession(cluster, console, clock, generator)
         self.shape = plan.otherShape

@@ -44,7 +44,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     }
 
     /// Lets all readers catch up, including the late reader and new readers of all retained changes.
-    func lookAgain(_ client: WorkloadClient) async -> Bool {
+    func finalRead(_ client: WorkloadClient) async -> Bool {
         if !isFinishing {
             isFinishing = true
             cursors += FeedTable.allCases.flatMap { [FeedCursor($0, from: .oldest), FeedCursor($0, from: .snapshot)] }
@@ -179,5 +179,5 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         return [low, high]
     }
 
-    private func noteFaults() { checker.isCalm = cluster.troubles.isCalm(from: 0, to: clock.nanoseconds) }
+    private func noteFaults() { checker.isCalm = cluster.faultTimeline.isCalm(from: 0, to: clock.nanoseconds) }
 }

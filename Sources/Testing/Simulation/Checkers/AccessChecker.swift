@@ -5,10 +5,10 @@
 /// all of them must fail, and one that is permitted under all of them must not be rejected.
 package struct AccessChecker: Sendable {
     package typealias Statements = [Operation<AccessStatement, AccessConfirmation>]
-    package typealias Attempts = [Operation<AccessAttempt, AccessAnswer>]
+    package typealias Attempts = [Operation<AccessAttempt, AccessOutcome>]
 
     /// How long a change may take to propagate between nodes when there are no faults.
-    private static let learningNanoseconds: UInt64 = 5_000_000_000
+    private static let propagationNanoseconds: UInt64 = 5_000_000_000
     /// How long the cluster must be free of faults before a change for all nodes to know it when it is confirmed.
     private static let calmNanoseconds: UInt64 = 3_000_000_000
 
@@ -18,7 +18,7 @@ package struct AccessChecker: Sendable {
     private let groups: [String]
     private let settlingNanoseconds: UInt64
     /// The indexes of the statements that change each fact.
-    private var places: [AccessFact: [Int]] = [:]
+    private var statementIndexes: [AccessFact: [Int]] = [:]
     /// For each node and statement, the time from which the node certainly applies the statement.
     private var knownSince: [Int: [UInt64]] = [:]
 
@@ -29,14 +29,14 @@ package struct AccessChecker: Sendable {
     ///   - settlingMilliseconds: how long after it was sent a statement with an unknown outcome may still take effect.
     package init(
         _ statements: Statements, initial: [AccessFact: Int], groups: [String], nodes: ClosedRange<Int>,
-        troubles: TroubleRecord = TroubleRecord(), settlingMilliseconds: Int = 0
+        troubles: FaultTimeline = FaultTimeline(), settlingMilliseconds: Int = 0
     ) {
         self.statements = statements.sorted { $0.invoked < $1.invoked }
         self.initial = initial
         self.groups = groups
         self.settlingNanoseconds = UInt64(settlingMilliseconds) * 1_000_000
         for (place, statement) in self.statements.enumerated() {
-            for fact in statement.action.effects.keys { places[fact, default: []].append(place) }
+            for fact in statement.action.effects.keys { statementIndexes[fact, default: []].append(place) }
         }
         for node in nodes { knownSince[node] = whenKnown(at: node, troubles) }
     }
@@ -75,8 +75,8 @@ package struct AccessChecker: Sendable {
             return holds(.exists(user), 1) && holds(.mayLogIn(user), 1) && holds(.password(user), password)
         case .use(let user, let right):
             guard holds(.exists(user), 1), holds(.mayLogIn(user), 1) else { return false }
-            return holds(.isSuperuser(user), 1) || holds(.right(user, right), 1)
-                || groups.contains { holds(.member(user, of: $0), 1) && holds(.right($0, right), 1) }
+            return holds(.isSuperuser(user), 1) || holds(.permission(user, right), 1)
+                || groups.contains { holds(.member(user, of: $0), 1) && holds(.permission($0, right), 1) }
         }
     }
 
@@ -100,8 +100,8 @@ package struct AccessChecker: Sendable {
         switch attempt {
         case .logIn(let user, _): [.exists(user), .mayLogIn(user), .password(user)]
         case .use(let user, let right):
-            [.exists(user), .mayLogIn(user), .isSuperuser(user), .right(user, right)]
-                + groups.flatMap { [.member(user, of: $0), .right($0, right)] }
+            [.exists(user), .mayLogIn(user), .isSuperuser(user), .permission(user, right)]
+                + groups.flatMap { [.member(user, of: $0), .permission($0, right)] }
         }
     }
 
@@ -110,12 +110,12 @@ package struct AccessChecker: Sendable {
     /// Returns the values of a fact that a node may use at any time between two moments.
     private func values(of fact: AccessFact, at node: Int, from start: Moment, to end: Moment) -> Set<Int> {
         let known: [UInt64] = knownSince[node] ?? []
-        let own: [Int] = places[fact] ?? []
+        let own: [Int] = statementIndexes[fact] ?? []
         // Statements that finished before this moment are superseded.
         let floor: Moment? = own.last { known[$0] < start.nanoseconds }.map { statements[$0].invoked }
         var values: Set<Int> = []
         for place in own where statements[place].invoked < end {
-            if let floor, isOver(statements[place], before: floor) { continue }
+            if let floor, isSettled(statements[place], before: floor) { continue }
             values.insert(statements[place].action.effects[fact] ?? 0)
         }
         if floor == nil { values.insert(initial[fact] ?? 0) }
@@ -123,13 +123,13 @@ package struct AccessChecker: Sendable {
     }
 
     /// Whether a statement either took effect before a moment or never will.
-    private func isOver(_ statement: Operation<AccessStatement, AccessConfirmation>, before moment: Moment) -> Bool {
+    private func isSettled(_ statement: Operation<AccessStatement, AccessConfirmation>, before moment: Moment) -> Bool {
         if let returned = statement.returned { return returned < moment }
         return statement.invoked.nanoseconds &+ settlingNanoseconds < moment.nanoseconds
     }
 
     /// Returns when a node certainly applies each statement. Knowing a later statement implies knowing earlier ones.
-    private func whenKnown(at node: Int, _ troubles: TroubleRecord) -> [UInt64] {
+    private func whenKnown(at node: Int, _ troubles: FaultTimeline) -> [UInt64] {
         let direct: [UInt64] = statements.map { confirmed($0, at: node, troubles) }
         // The minimum over each statement and all statements sent after it.
         var earliest: [UInt64] = direct + [.max]
@@ -142,7 +142,7 @@ package struct AccessChecker: Sendable {
     }
 
     private func confirmed(
-        _ statement: Operation<AccessStatement, AccessConfirmation>, at node: Int, _ troubles: TroubleRecord
+        _ statement: Operation<AccessStatement, AccessConfirmation>, at node: Int, _ troubles: FaultTimeline
     ) -> UInt64 {
         guard let returned = statement.returned, let answer = statement.result else { return .max }
         let moment: UInt64 = returned.nanoseconds
@@ -151,16 +151,16 @@ package struct AccessChecker: Sendable {
         let invoked: UInt64 = statement.invoked.nanoseconds
         let start: UInt64 = invoked - min(invoked, AccessChecker.calmNanoseconds)
         if !statement.action.isRestricting, troubles.isCalm(from: start, to: moment) { return moment }
-        return troubles.calm(after: moment, lasting: AccessChecker.learningNanoseconds) ?? .max
+        return troubles.calm(after: moment, lasting: AccessChecker.propagationNanoseconds) ?? .max
     }
 
     // MARK: Reports
 
     /// Describes the attempt and, for each fact that it depends on, the last statement that the node must have known.
-    private func history(of attempt: Operation<AccessAttempt, AccessAnswer>) -> [String] {
+    private func history(of attempt: Operation<AccessAttempt, AccessOutcome>) -> [String] {
         let known: [UInt64] = knownSince[attempt.node] ?? []
         let last: [Int] = facts(attempt.action).compactMap { fact in
-            places[fact]?.last { known[$0] < attempt.invoked.nanoseconds }
+            statementIndexes[fact]?.last { known[$0] < attempt.invoked.nanoseconds }
         }
         return Set(last).sorted().map { statements[$0].description } + [attempt.description]
     }

@@ -5,11 +5,11 @@ package enum AccessFact: Hashable, Sendable {
     case password(String)
     case isSuperuser(String)
     case member(String, of: String)
-    case right(String, AccessRight)
+    case permission(String, AccessPermission)
 }
 
 /// A permission to read or write a table.
-package struct AccessRight: Hashable, Sendable {
+package struct AccessPermission: Hashable, Sendable {
     package let isWrite: Bool
     package let table: String
 
@@ -52,7 +52,7 @@ package struct AccessConfirmation: Sendable, CustomStringConvertible {
 /// An action attempted by a user who is not an administrator.
 package enum AccessAttempt: Sendable, CustomStringConvertible {
     case logIn(String, password: Int)
-    case use(String, AccessRight)
+    case use(String, AccessPermission)
 
     package var description: String {
         switch self {
@@ -62,7 +62,7 @@ package enum AccessAttempt: Sendable, CustomStringConvertible {
     }
 }
 
-package enum AccessAnswer: Sendable {
+package enum AccessOutcome: Sendable {
     case permitted
     /// Rejected for a missing permission or a wrong password.
     case refused

@@ -42,10 +42,10 @@ package struct ColumnChecker: Sendable {
     package typealias History = [Operation<ColumnAction, ColumnResult>]
 
     /// How long a node may take to learn of a drop. Until then, it still writes and reads the dropped column.
-    private let learningNanoseconds: UInt64
+    private let propagationNanoseconds: UInt64
 
     package init(learningMilliseconds: Int) {
-        self.learningNanoseconds = UInt64(learningMilliseconds) * 1_000_000
+        self.propagationNanoseconds = UInt64(learningMilliseconds) * 1_000_000
     }
 
     package func violation(_ history: History, drops: [ColumnDrop], of subject: String) -> Violation? {
@@ -89,7 +89,7 @@ package struct ColumnChecker: Sendable {
     ) -> Bool {
         guard drop.invoked < end else { return false }
         guard let returned = drop.returned else { return true }
-        return write.invoked.nanoseconds < returned.nanoseconds &+ learningNanoseconds
+        return write.invoked.nanoseconds < returned.nanoseconds &+ propagationNanoseconds
     }
 
     /// Whether a column was certainly dropped after a write, and every node knew that before a read.
@@ -99,6 +99,6 @@ package struct ColumnChecker: Sendable {
     ) -> Bool {
         guard let written = write.returned, write.result != nil, written < drop.invoked, let returned = drop.returned
         else { return false }
-        return returned.nanoseconds &+ learningNanoseconds < read.invoked.nanoseconds
+        return returned.nanoseconds &+ propagationNanoseconds < read.invoked.nanoseconds
     }
 }

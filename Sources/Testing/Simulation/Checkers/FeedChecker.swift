@@ -22,7 +22,7 @@ package struct FeedChecker: Sendable {
     var lastQuorumLoss: Moment?
     /// Whether unstreamed ranges may have been recovered since, which expires positions again.
     var mayHaveRecovered: Bool = false
-    private let hasRightClocks: Bool
+    private let hasCorrectClocks: Bool
     /// Writes with lower numbers were truncated or dropped.
     private let firstNumber: Int
     private var entries: [Entry] = []
@@ -37,7 +37,7 @@ package struct FeedChecker: Sendable {
     ]
 
     package init(firstNumber: Int = 1, hasRightClocks: Bool = true) {
-        (self.firstNumber, self.hasRightClocks) = (firstNumber, hasRightClocks)
+        (self.firstNumber, self.hasCorrectClocks) = (firstNumber, hasRightClocks)
     }
 
     package var violations: [Violation] {
@@ -55,7 +55,7 @@ package struct FeedChecker: Sendable {
 
     /// A conditional write may fail from contention. Any other write may fail only after a fault.
     package mutating func writeFailed(_ write: FeedWrite, because reason: String) {
-        guard isCalm, hasRightClocks, !write.isConditional else { return }
+        guard isCalm, hasCorrectClocks, !write.isConditional else { return }
         report(.readersDoNotBlockWrites, write.table.name, reason, [write.summary])
     }
 
@@ -74,7 +74,7 @@ package struct FeedChecker: Sendable {
             guard !cursor.changes.isEmpty || !cursor.snapshot.isEmpty else { return }
             return report(.feedShowsWrites, cursor.name, "a truncation follows later writes", [row.description])
         case "progress": if row.isCaughtUp { checkCompleteness(cursor, row, asked: request.lowerBound) }
-        default: for number in FeedWrite.numbers(in: row, of: cursor.table) { take(number, row, &cursor) }
+        default: for number in FeedWrite.numbers(in: row, of: cursor.table) { recordDelivery(number, row, &cursor) }
         }
         guard let time = row.timeMilliseconds else { return }
         // A progress row within a change reports the microsecond before it.
@@ -87,7 +87,7 @@ package struct FeedChecker: Sendable {
     /// Returns whether the reader must abandon its position.
     package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
         guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else {
-            if isCalm, hasRightClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
+            if isCalm, hasCorrectClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
             return false
         }
         let age: Int64 = wallMilliseconds - cursor.timeMilliseconds
@@ -95,13 +95,13 @@ package struct FeedChecker: Sendable {
             report(.feedResumes, cursor.name, "its position is rejected", [reason])
         } else if let started = cursor.started, let lastQuorumLoss, started < lastQuorumLoss || mayHaveRecovered {
             return true
-        } else if cursor.table != .brief || (hasRightClocks && age < FeedTable.briefRetentionSeconds * 1_000) {
+        } else if cursor.table != .brief || (hasCorrectClocks && age < FeedTable.briefRetentionSeconds * 1_000) {
             report(.changesAreRetained, cursor.name, "its position is \(age) ms old", [reason])
         }
         return true
     }
 
-    private mutating func take(_ number: Int, _ row: ObservedChange, _ cursor: inout FeedCursor) {
+    private mutating func recordDelivery(_ number: Int, _ row: ObservedChange, _ cursor: inout FeedCursor) {
         guard number >= firstNumber else {
             cursor.obsolete = row
             return

@@ -42,7 +42,7 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         var search = OrderSearch<Model>(history, from: initial, stepLimit: stepLimit)
         let isFound: Bool = search.run { _ in true }
         if isFound { return true }
-        return search.hasGivenUp ? nil : false
+        return search.hasReachedStepLimit ? nil : false
     }
 
     // MARK: Shrinking
@@ -87,7 +87,7 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
                     if !states.contains(state) { states.append(state) }
                     return false
                 }
-                guard !search.hasGivenUp, !states.isEmpty, states.count <= 4 else { continue }
+                guard !search.hasReachedStepLimit, !states.isEmpty, states.count <= 4 else { continue }
                 let later: History = Array(known[index...]) + unknown
                 if states.allSatisfy({ self.search(later, from: $0) == false }) {
                     best = Counterexample(before: states, history: later)

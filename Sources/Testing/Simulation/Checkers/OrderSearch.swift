@@ -34,7 +34,7 @@ struct OrderSearch<Model: SequentialModel> {
     private var stack: [Step] = []
     private var tried: Set<Attempt> = []
     private var stepCount = 0
-    private(set) var hasGivenUp = false
+    private(set) var hasReachedStepLimit = false
 
     init(_ history: [Operation<Model.Action, Model.Result>], from initial: Model.State, stepLimit: Int) {
         self.history = history
@@ -76,13 +76,13 @@ struct OrderSearch<Model: SequentialModel> {
         while true {
             if entries[index].isReturn {
                 guard let step = stack.popLast() else { return false }
-                takeBack(step)
+                backtrack(step)
                 index = entries[step.entry].next
                 continue
             }
             stepCount += 1
             if stepCount > stepLimit {
-                hasGivenUp = true
+                hasReachedStepLimit = true
                 return false
             }
             if place(index) {
@@ -114,7 +114,7 @@ struct OrderSearch<Model: SequentialModel> {
         return true
     }
 
-    private mutating func takeBack(_ step: Step) {
+    private mutating func backtrack(_ step: Step) {
         let number: Int = entries[step.entry].operation
         state = step.formerState
         placed[number / 64] &= ~(1 << UInt64(number % 64))

@@ -24,7 +24,7 @@ package struct WritePair: Sendable {
             self.ended = ended
         }
 
-        var words: String { "write at node \(node + 1), \(time.rawValue), \(began / 1_000) µs to \(ended / 1_000) µs" }
+        var summary: String { "write at node \(node + 1), \(time.rawValue), \(began / 1_000) µs to \(ended / 1_000) µs" }
     }
 
     package let first: Write
@@ -48,11 +48,11 @@ package struct TimeChecker: Sendable {
     private let isQuiet: Bool
 
     /// The maximum skew of synchronized clocks in microseconds, less a margin for the duration of a write.
-    private static let honest: Int64 = 450_000
+    private static let maximumSkewMicroseconds: Int64 = 450_000
     /// After this gap, a write is later by every synchronized clock and by every clock that follows one.
-    private static let restNanoseconds: UInt64 = 1_050_000_000
+    private static let safeGapNanoseconds: UInt64 = 1_050_000_000
     /// Clocks that differ by less than this many microseconds count as equal.
-    private static let same: Int64 = 2_000
+    private static let toleranceMicroseconds: Int64 = 2_000
     /// How long a clock must be steady for the other nodes to know its offset.
     private static let learningNanoseconds: UInt64 = 3_000_000_000
 
@@ -65,7 +65,7 @@ package struct TimeChecker: Sendable {
         guard !pair.isSeen, hasToWin(pair) else { return nil }
         return Violation(
             .laterWriteWins, subject: subject, reason: "the second of two writes was acknowledged and is not seen",
-            history: [pair.first.words, pair.second.words])
+            history: [pair.first.summary, pair.second.summary])
     }
 
     /// Whether the second write must win, regardless of other events.
@@ -73,27 +73,27 @@ package struct TimeChecker: Sendable {
         let (first, second): (WritePair.Write, WritePair.Write) = (pair.first, pair.second)
         if second.time == .decided { return true }
         guard let one = steady(first.node, before: first.began, until: first.ended) else { return false }
-        let isLongAfter: Bool = second.began - first.ended >= TimeChecker.restNanoseconds
+        let isLongAfter: Bool = second.began - first.ended >= TimeChecker.safeGapNanoseconds
         let areSteady: Bool = clocks.indices.allSatisfy { steady($0, before: first.began, until: second.ended) != nil }
         if second.time == .sent {
-            guard one < TimeChecker.honest else { return false }
+            guard one < TimeChecker.maximumSkewMicroseconds else { return false }
             if isLongAfter { return true }
-            let isRight: Bool = abs(one) <= TimeChecker.same && areClean(until: second.ended)
-            return areSteady && (isRight || (isQuiet && areMostlyRight(from: first.began, to: second.ended)))
+            let isRight: Bool = abs(one) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)
+            return areSteady && (isRight || (isQuiet && isMajorityCorrect(from: first.began, to: second.ended)))
         }
         if first.node == second.node { return true }
         guard let other = steady(second.node, before: first.began, until: second.ended),
-            abs(one - other) < TimeChecker.honest
+            abs(one - other) < TimeChecker.maximumSkewMicroseconds
         else { return false }
         if isLongAfter { return true }
-        return areSteady && (isQuiet || (abs(one - other) <= TimeChecker.same && areClean(until: second.ended)))
+        return areSteady && (isQuiet || (abs(one - other) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)))
     }
 
     /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
     private func steady(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
         let learned: UInt64 = start > TimeChecker.learningNanoseconds ? start - TimeChecker.learningNanoseconds : 0
         let stretches: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
-        guard stretches.count == 1, stretches[0].upperBound - stretches[0].lowerBound <= TimeChecker.same else {
+        guard stretches.count == 1, stretches[0].upperBound - stretches[0].lowerBound <= TimeChecker.toleranceMicroseconds else {
             return nil
         }
         return stretches[0].upperBound
@@ -103,16 +103,16 @@ package struct TimeChecker: Sendable {
     private func areClean(until end: UInt64) -> Bool {
         clocks.allSatisfy { clock in
             clock.ahead(from: 0, to: end).allSatisfy { stretch in
-                let isRight: Bool = max(abs(stretch.lowerBound), abs(stretch.upperBound)) <= TimeChecker.same
+                let isRight: Bool = max(abs(stretch.lowerBound), abs(stretch.upperBound)) <= TimeChecker.toleranceMicroseconds
                 return isRight || stretch.lowerBound > 600_000 || stretch.upperBound < -600_000
             }
         }
     }
 
     /// Whether a majority of the clocks were correct for long enough.
-    private func areMostlyRight(from start: UInt64, to end: UInt64) -> Bool {
+    private func isMajorityCorrect(from start: UInt64, to end: UInt64) -> Bool {
         let right: Int = clocks.indices.count { node in
-            steady(node, before: start, until: end).map { abs($0) <= TimeChecker.same } ?? false
+            steady(node, before: start, until: end).map { abs($0) <= TimeChecker.toleranceMicroseconds } ?? false
         }
         return right * 2 > clocks.count
     }

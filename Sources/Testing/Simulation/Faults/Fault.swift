@@ -9,7 +9,7 @@ package enum Fault: Sendable, Equatable {
     /// An operator stops and restarts the node.
     case stop(node: Int)
     /// An operator stops the node and restarts it with a release that supports formats up to the given one.
-    case release(node: Int, formats: Formats)
+    case release(node: Int, formats: FormatVersion)
     /// The process is suspended, as by SIGSTOP.
     case pause(node: Int)
     /// The network is split between these nodes and the rest.
@@ -35,7 +35,7 @@ package enum Fault: Sendable, Equatable {
     /// The disk is full. The node is restarted when the fault ends.
     case fullDisk(node: Int)
     /// The process is killed with SIGKILL. Before it restarts, some files get corrupt or unreadable bytes.
-    case damage(node: Int, seed: UInt64)
+    case corruption(node: Int, seed: UInt64)
     /// The memtables are flushed.
     case flush(node: Int)
     /// A major compaction runs.
@@ -44,9 +44,9 @@ package enum Fault: Sendable, Equatable {
     case objectStore(ObjectStoreFault)
 
     /// Whether the fault terminates nodes, which lose their in-memory state.
-    package var endsNodes: Bool {
+    package var terminatesNodes: Bool {
         switch self {
-        case .powerLoss, .kill, .stop, .release, .failingDisk, .fullDisk, .damage: true
+        case .powerLoss, .kill, .stop, .release, .failingDisk, .fullDisk, .corruption: true
         default: false
         }
     }
@@ -92,7 +92,7 @@ extension Fault: CustomStringConvertible {
         case .failingDisk(let node, let probability):
             return "failing disk of \(names([node])), \(probability) of operations"
         case .fullDisk(let node): return "full disk of \(names([node]))"
-        case .damage(let node, let seed): return "damaged files of \(names([node])), as \(seed) says"
+        case .corruption(let node, let seed): return "damaged files of \(names([node])), as \(seed) says"
         case .objectStore(let fault): return "object store: \(fault)"
         case .flush(let node): return "flush of \(names([node]))"
         case .compact(let node): return "compaction of \(names([node]))"

@@ -8,14 +8,14 @@ import SimulatedHost
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class FaultDriver: @unchecked Sendable {
     private let cluster: SimulatedCluster
-    private let keeper: NodeKeeper
+    private let keeper: SimulatedNodeSupervisor
     private let clock: HistoryClock
     /// The tables that `compact` faults compact.
     package var tables: [UUID] = []
     /// The recorded wall clock of each node.
     package private(set) var clocks: [WallClockRecord] = []
 
-    package init(_ cluster: SimulatedCluster, _ keeper: NodeKeeper, _ clock: HistoryClock) {
+    package init(_ cluster: SimulatedCluster, _ keeper: SimulatedNodeSupervisor, _ clock: HistoryClock) {
         self.cluster = cluster
         self.keeper = keeper
         self.clock = clock
@@ -30,7 +30,7 @@ package final class FaultDriver: @unchecked Sendable {
                 group.addTask { [self] in
                     try? await cluster.clients.sleep(for: .milliseconds(event.startMilliseconds))
                     clock.note("begins: \(event.fault)")
-                    if event.fault.disturbsNodes { cluster.beginTrouble() }
+                    if event.fault.disturbsNodes { cluster.beginFault() }
                     begin(event.fault)
                     if case .flapping(let node, let period) = event.fault {
                         await flap(node, period, event.durationMilliseconds)
@@ -39,7 +39,7 @@ package final class FaultDriver: @unchecked Sendable {
                     }
                     clock.note("ends: \(event.fault)")
                     end(event.fault)
-                    if event.fault.disturbsNodes { cluster.endTrouble() }
+                    if event.fault.disturbsNodes { cluster.endFault() }
                 }
             }
         }
@@ -85,19 +85,19 @@ package final class FaultDriver: @unchecked Sendable {
                 slowDuration: .milliseconds(milliseconds))
         case .failingDisk(let node, let probability): machines[node].disk.faults.failureProbability = probability
         case .fullDisk(let node): machines[node].disk.faults.capacityByteCount = 0
-        case .damage(let node, let seed):
+        case .corruption(let node, let seed):
             keeper.hold(node) { $0.kill() }
-            for words in machines[node].disk.damage(seed) { clock.note("\(machines[node].name): \(words)") }
+            for words in machines[node].disk.corruptFiles(seed) { clock.note("\(machines[node].name): \(words)") }
         case .objectStore(let fault): fault.set(isActive: true, in: &cluster.world.objects.faults)
-        case .flush(let node): cluster.nodes[node].tidy(merging: [])
-        case .compact(let node): cluster.nodes[node].tidy(merging: tables)
+        case .flush(let node): cluster.nodes[node].flushAndCompact(merging: [])
+        case .compact(let node): cluster.nodes[node].flushAndCompact(merging: tables)
         }
     }
 
     private func end(_ fault: Fault) {
         switch fault {
         case .powerLoss(let nodes): for node in nodes { keeper.release(node) }
-        case .kill(let node), .stop(let node), .release(let node, _), .damage(let node, _): keeper.release(node)
+        case .kill(let node), .stop(let node), .release(let node, _), .corruption(let node, _): keeper.release(node)
         case .pause(let node): machines[node].resume()
         case .split(let nodes): heal(nodes)
         case .oneWay(let source, let target): cluster.world.network.heal(from: machines[source], to: machines[target])

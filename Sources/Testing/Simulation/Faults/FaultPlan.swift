@@ -26,12 +26,12 @@ package struct FaultPlan: Sendable, Equatable {
     }
 
     /// Whether any fault terminates a node.
-    package var endsNodes: Bool { events.contains { $0.fault.endsNodes } }
+    package var terminatesNodes: Bool { events.contains { $0.fault.terminatesNodes } }
 
     /// Whether the plan has only clock faults.
-    package var isAboutClocks: Bool { events.allSatisfy(\.fault.disturbsClock) }
+    package var hasOnlyClockFaults: Bool { events.allSatisfy(\.fault.disturbsClock) }
 
-    var hasRightClocks: Bool { !events.contains(where: \.fault.disturbsClock) }
+    var hasCorrectClocks: Bool { !events.contains(where: \.fault.disturbsClock) }
 
     /// How long a request that its client has abandoned may still be in flight: the longest delaying fault plus the
     /// duration of a request.
@@ -55,8 +55,8 @@ package struct FaultPlan: Sendable, Equatable {
         kinds.shuffle(using: &generator)
         // A third of the plans terminate no process. In those, no in-memory state may be lost.
         let isGentle: Bool = generator.oneIn(3)
-        if isGentle { kinds.removeAll { $0.endsNodes } }
-        if nodeCount == 1 { kinds.removeAll { $0.needsOthers } }
+        if isGentle { kinds.removeAll { $0.terminatesNodes } }
+        if nodeCount == 1 { kinds.removeAll { $0.needsPeers } }
         kinds = Array(kinds.prefix(2 + generator.below(3)))
         var events: [FaultEvent] = []
         for _ in 0..<(4 + generator.below(8)) {
@@ -79,14 +79,14 @@ package struct FaultPlan: Sendable, Equatable {
 
     /// Returns the plan plus one corruption of one node's files. With only one, every quorum write survives on another
     /// node, and either a file or its backup copy stays intact.
-    package func damaging(
+    package func addingCorruption(
         _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
     ) -> FaultPlan {
         let duration: Int = 200 + generator.below(2_000)
         let damage = FaultEvent(
             startMilliseconds: generator.below(max(1, lengthMilliseconds - duration)),
             durationMilliseconds: duration,
-            fault: .damage(node: generator.below(nodeCount), seed: generator.next()))
+            fault: .corruption(node: generator.below(nodeCount), seed: generator.next()))
         return FaultPlan(events + [damage])
     }
 
@@ -116,7 +116,7 @@ package struct FaultPlan: Sendable, Equatable {
         case powerLoss, wholePowerLoss, kill, stop, pause, split, oneWay, flapping, breaking, slowLink, unreliable
         case clockJump, clockDrift, slowDisk, failingDisk, fullDisk
 
-        var endsNodes: Bool {
+        var terminatesNodes: Bool {
             switch self {
             case .powerLoss, .wholePowerLoss, .kill, .stop, .failingDisk, .fullDisk: true
             default: false
@@ -124,7 +124,7 @@ package struct FaultPlan: Sendable, Equatable {
         }
 
         /// Whether the fault affects links between nodes.
-        var needsOthers: Bool {
+        var needsPeers: Bool {
             switch self {
             case .split, .oneWay, .flapping, .breaking, .slowLink, .unreliable: true
             default: false

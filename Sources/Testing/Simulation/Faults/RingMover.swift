@@ -20,8 +20,8 @@ final class RingMover: @unchecked Sendable {
 
     private static let stepMilliseconds = 100
     /// How many steps to wait for a change, which may be blocked by nodes that are down, before trying another.
-    private static let patienceStepCount = 300
-    private static let leastNodeCount = 3
+    private static let timeoutStepCount = 300
+    private static let minimumNodeCount = 3
     private static let tokenCount = 16
 
     init(
@@ -33,21 +33,21 @@ final class RingMover: @unchecked Sendable {
         self.clock = clock
         self.generator = generator
         self.spares = shape.spares(spareCount)
-        for spare in spares { cluster.sendAway(spare) }
+        for spare in spares { cluster.removeMember(spare) }
     }
 
     /// Whether the ring has settled: every joined node owns tokens, and no departed node does.
-    var isStill: Bool {
+    var isSettled: Bool {
         guard hasEnded, !isMoving, let known = someNode(), !known.isRingChanging else { return false }
-        sendAwayThoseGone(known)
+        retireDepartedNodes(known)
         return known.owners.count == cluster.present.count
     }
 
     /// Retires nodes that have left the ring. A decommission may start late, after the wait for it has ended.
-    private func sendAwayThoseGone(_ known: Node) {
+    private func retireDepartedNodes(_ known: Node) {
         for node in cluster.present {
             guard let id = cluster.nodes[node].running?.hostID, !known.owners.contains(id) else { continue }
-            cluster.sendAway(node)
+            cluster.removeMember(node)
             cluster.nodes[node].kill()
         }
     }
@@ -64,10 +64,10 @@ final class RingMover: @unchecked Sendable {
     }
 
     private func moveSomething() async {
-        if let known = someNode(), !known.isRingChanging { sendAwayThoseGone(known) }
-        let going: [Int] = cluster.present.filter(mayGo)
+        if let known = someNode(), !known.isRingChanging { retireDepartedNodes(known) }
+        let going: [Int] = cluster.present.filter(canLeave)
         let draw: Int = generator.below(10)
-        if let spare = spares.first, draw < 3, shape.survivesLoss, let node = goner(for: spare) {
+        if let spare = spares.first, draw < 3, shape.survivesLoss, let node = nodeToReplace(for: spare) {
             spares.removeFirst()
             await replace(node, by: spare)
         } else if let spare = spares.first, going.isEmpty || draw < 6 {
@@ -83,17 +83,17 @@ final class RingMover: @unchecked Sendable {
     }
 
     /// Whether the node's datacenter would still have as many nodes as its replication factor without it.
-    private func mayGo(_ node: Int) -> Bool {
+    private func canLeave(_ node: Int) -> Bool {
         let present: [Int] = cluster.present
-        let datacenter: String = shape.places[node].datacenter
-        let rest: Int = present.count { shape.places[$0].datacenter == datacenter } - 1
+        let datacenter: String = shape.locations[node].datacenter
+        let rest: Int = present.count { shape.locations[$0].datacenter == datacenter } - 1
         let copies: Int = shape.factors.first { $0.datacenter == datacenter }?.count ?? 1
-        return present.count > RingMover.leastNodeCount && rest >= copies
+        return present.count > RingMover.minimumNodeCount && rest >= copies
     }
 
     /// Picks a node in the spare's datacenter for the spare to replace.
-    private func goner(for spare: Int) -> Int? {
-        let found: [Int] = cluster.present.filter { shape.places[$0].datacenter == shape.places[spare].datacenter }
+    private func nodeToReplace(for spare: Int) -> Int? {
+        let found: [Int] = cluster.present.filter { shape.locations[$0].datacenter == shape.locations[spare].datacenter }
         return found.isEmpty ? nil : found[generator.below(found.count)]
     }
 
@@ -101,8 +101,8 @@ final class RingMover: @unchecked Sendable {
 
     private func join(_ node: Int) async {
         clock.note("node\(node + 1) comes")
-        cluster.letIn(node)
-        for _ in 0..<RingMover.patienceStepCount where !cluster.nodes[node].isUp { await rest(1) }
+        cluster.addMember(node)
+        for _ in 0..<RingMover.timeoutStepCount where !cluster.nodes[node].isUp { await rest(1) }
         clock.note("node\(node + 1) has come: \(cluster.nodes[node].isUp)")
     }
 
@@ -111,36 +111,36 @@ final class RingMover: @unchecked Sendable {
         let leaving: SimulatedNode = cluster.nodes[node]
         guard let id: UUID = leaving.running?.hostID else { return }
         clock.note("node\(node + 1) goes")
-        let order: RingOrder = order("decommission", at: leaving) { _ = try await $0.decommission() }
-        if generator.oneIn(4) { await takeBack(node) }
-        for step in 0..<(RingMover.patienceStepCount * 4) {
+        let order: RingCommandHandle = startOperation("decommission", at: leaving) { _ = try await $0.decommission() }
+        if generator.oneIn(4) { await abortDecommission(node) }
+        for step in 0..<(RingMover.timeoutStepCount * 4) {
             await rest(1)
             guard let known = someNode(besides: node) else { continue }
             if !known.owners.contains(id) {
                 // Other nodes know that it has left, so the decommission is complete.
-                cluster.sendAway(node)
+                cluster.removeMember(node)
                 leaving.kill()
                 return clock.note("node\(node + 1) has gone")
             }
             // The change may start late, because it waits for nodes that still use the previous ring. After a kill it
             // may never start.
-            let isOver: Bool = order.hasEnded || step > RingMover.patienceStepCount
+            let isOver: Bool = order.hasEnded || step > RingMover.timeoutStepCount
             if isOver, !known.isRingChanging, leaving.isUp { return clock.note("node\(node + 1) stays") }
         }
     }
 
-    private func takeBack(_ node: Int) async {
+    private func abortDecommission(_ node: Int) async {
         await rest(generator.below(20))
         guard let other = cluster.present.first(where: { $0 != node && cluster.nodes[$0].isUp }) else { return }
         clock.note("node\(node + 1) is to stay")
-        order("abort", at: cluster.nodes[other]) { _ = try await $0.abortRingChange() }
+        startOperation("abort", at: cluster.nodes[other]) { _ = try await $0.abortRingChange() }
     }
 
     private func move(_ node: Int) async {
         let tokens: Set<Token> = Set((0..<RingMover.tokenCount).map { _ in Token(Int64(bitPattern: generator.next())) })
         clock.note("node\(node + 1) takes other tokens")
-        let order: RingOrder = order("move", at: cluster.nodes[node]) { _ = try await $0.move(to: Array(tokens)) }
-        for _ in 0..<RingMover.patienceStepCount {
+        let order: RingCommandHandle = startOperation("move", at: cluster.nodes[node]) { _ = try await $0.move(to: Array(tokens)) }
+        for _ in 0..<RingMover.timeoutStepCount {
             await rest(1)
             if order.hasEnded, let known = someNode(), !known.isRingChanging { return }
         }
@@ -148,16 +148,16 @@ final class RingMover: @unchecked Sendable {
 
     /// A node is lost together with its disk, and is removed from the ring.
     private func remove(_ node: Int) async {
-        guard let id: UUID = die(node) else { return }
+        guard let id: UUID = destroy(node) else { return }
         var step = 0
         while !hasGone(id) {
             // Retry, because the removal is rejected while the node counts as up or another change is in progress.
-            if step % 20 == 0, let other = cluster.present.first(where: isWhole) {
-                order("remove", at: cluster.nodes[other]) { _ = try await $0.remove(id) }
+            if step % 20 == 0, let other = cluster.present.first(where: isLiveOwner) {
+                startOperation("remove", at: cluster.nodes[other]) { _ = try await $0.remove(id) }
             }
             // A change that started before the node was lost may wait for it forever unless it is aborted.
-            if step % 200 == 199, let other = cluster.present.first(where: isWhole) {
-                order("abort", at: cluster.nodes[other]) { node in
+            if step % 200 == 199, let other = cluster.present.first(where: isLiveOwner) {
+                startOperation("abort", at: cluster.nodes[other]) { node in
                     if !node.isRemoving { _ = try await node.abortRingChange() }
                 }
             }
@@ -170,27 +170,27 @@ final class RingMover: @unchecked Sendable {
     /// A node is lost together with its disk, and a new node replaces it.
     private func replace(_ node: Int, by spare: Int) async {
         let address: String = cluster.nodes[node].address.hostText
-        guard let id: UUID = die(node) else { return spares.insert(spare, at: 0) }
+        guard let id: UUID = destroy(node) else { return spares.insert(spare, at: 0) }
         clock.note("node\(spare + 1) comes for it")
         do {
             try cluster.nodes[spare].configuration.set("replace_address_first_boot", address)
         } catch { return clock.note("the setting is refused: \(error)") }
-        cluster.letIn(spare)
+        cluster.addMember(spare)
         while !hasGone(id) || !cluster.nodes[spare].isUp { await rest(1) }
         clock.note("node\(node + 1) is replaced")
     }
 
-    private func die(_ node: Int) -> UUID? {
+    private func destroy(_ node: Int) -> UUID? {
         guard let id: UUID = cluster.nodes[node].running?.hostID else { return nil }
         clock.note("node\(node + 1) dies for good")
-        cluster.sendAway(node)
+        cluster.removeMember(node)
         cluster.nodes[node].kill()
         return id
     }
 
     // MARK: Ring state
 
-    private func isWhole(_ node: Int) -> Bool {
+    private func isLiveOwner(_ node: Int) -> Bool {
         let found: SimulatedNode = cluster.nodes[node]
         return found.isUp && found.running.map { $0.owners.contains($0.hostID) } ?? false
     }
@@ -208,14 +208,14 @@ final class RingMover: @unchecked Sendable {
     /// Starts an operation on a node without waiting for it. The node may be killed or the ring may change meanwhile,
     /// so the caller checks the outcome separately.
     @discardableResult
-    private func order(
+    private func startOperation(
         _ words: StaticString, at node: SimulatedNode, _ body: @escaping @Sendable (Node) async throws -> Void
-    ) -> RingOrder {
+    ) -> RingCommandHandle {
         let clock: HistoryClock = self.clock
-        let order = RingOrder()
+        let order = RingCommandHandle()
         cluster.clients.host.background.run(words, on: cluster.clients.host.loops[0]) {
             do {
-                try await node.carryOut(body)
+                try await node.perform(body)
             } catch { clock.note("\(words) at \(node.machine.name): \(error)") }
             order.hasEnded = true
         }
@@ -227,10 +227,10 @@ final class RingMover: @unchecked Sendable {
     }
 }
 
-/// The handle of an operation started by `order`.
+/// The handle of an operation started by `startOperation`.
 ///
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
-private final class RingOrder: @unchecked Sendable {
+private final class RingCommandHandle: @unchecked Sendable {
     /// Whether the node has responded or terminated.
     var hasEnded = false
 }

@@ -9,7 +9,7 @@ extension SimulatedDisk {
     /// It never corrupts both a file and its backup copy, because their contents would then be unrecoverable.
     ///
     /// - Returns: a description of each corruption.
-    func damage(_ seed: UInt64) -> [String] {
+    func corruptFiles(_ seed: UInt64) -> [String] {
         var generator = SeededGenerator(seed: seed)
         var candidates: [String] = files().filter { size(of: $0) > 0 }
         var words: [String] = []
@@ -20,7 +20,7 @@ extension SimulatedDisk {
             let offset: Int = generator.below(size(of: path))
             if generator.oneIn(3) {
                 let start: Int = offset / SimulatedDisk.sectorByteCount * SimulatedDisk.sectorByteCount
-                wearOut(start..<(start + SimulatedDisk.sectorByteCount), in: path)
+                markUnreadable(start..<(start + SimulatedDisk.sectorByteCount), in: path)
                 words.append("\(path) cannot be read from \(start) on")
             } else {
                 flipBit(generator.below(8), ofByte: offset, in: path)

@@ -13,7 +13,7 @@ package final class Unreliability: @unchecked Sendable {
     package var probability: Double = 0
     /// The number of affected frames, by effect.
     package fileprivate(set) var lostCount = 0
-    package fileprivate(set) var doubledCount = 0
+    package fileprivate(set) var duplicatedCount = 0
     package fileprivate(set) var lateCount = 0
     private var generator: SeededGenerator
 
@@ -89,7 +89,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     private let owner: any ConnectionHandler
     private let unreliability: Unreliability
     private var connection: (any Connection)?
-    private var isGreeted = false
+    private var isHandshakeDone = false
     /// Whether the owner has seen the first frame without consuming it, and may have handled part of it.
     private var isAmidFrame = false
 
@@ -105,15 +105,15 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         // Pass through data that arrives with the handshake, because the start of the first frame is unknown here.
-        guard isGreeted, unreliability.probability > 0 || isAmidFrame else {
+        guard isHandshakeDone, unreliability.probability > 0 || isAmidFrame else {
             let used: Int = owner.received(bytes)
-            if used > 0 { isGreeted = true }
-            isAmidFrame = isGreeted && used < bytes.count
+            if used > 0 { isHandshakeDone = true }
+            isAmidFrame = isHandshakeDone && used < bytes.count
             return used
         }
         var offset = 0
         while let frame = UnreliableHandler.firstFrame(of: UnsafeRawBufferPointer(rebasing: bytes[offset...])) {
-            if !isAmidFrame, befalls(frame) {
+            if !isAmidFrame, injectFault(frame) {
                 offset += frame.count
                 continue
             }
@@ -137,25 +137,25 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     }
 
     /// Applies a random fault to a frame. Returns false if the frame should be delivered normally.
-    private func befalls(_ frame: UnsafeRawBufferPointer) -> Bool {
+    private func injectFault(_ frame: UnsafeRawBufferPointer) -> Bool {
         switch unreliability.nextFate() {
         case .arrives: return false
         case .isLost:
             unreliability.lostCount += 1
             return true
         case .isDoubled:
-            guard UnreliableHandler.mayComeTwice(frame) else { return false }
-            unreliability.doubledCount += 1
-            show([UInt8](frame), after: .zero)
+            guard UnreliableHandler.mayBeDuplicated(frame) else { return false }
+            unreliability.duplicatedCount += 1
+            deliver([UInt8](frame), after: .zero)
             return false
         case .isLate(let delay):
             unreliability.lateCount += 1
-            show([UInt8](frame), after: delay)
+            deliver([UInt8](frame), after: delay)
             return true
         }
     }
 
-    private func show(_ frame: [UInt8], after delay: Duration) {
+    private func deliver(_ frame: [UInt8], after delay: Duration) {
         _ = connection?.loop.schedule(after: delay) { [self] in
             // Drop the frame if the owner is in the middle of another, because it would be read as part of that one.
             guard connection != nil, !isAmidFrame else { return }
@@ -177,7 +177,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
 
     /// Whether nodes would retry all requests in the frame after a timeout. Counter mutations and truncations are never
     /// retried, and no real connection delivers them twice.
-    private static func mayComeTwice(_ frame: UnsafeRawBufferPointer) -> Bool {
+    private static func mayBeDuplicated(_ frame: UnsafeRawBufferPointer) -> Bool {
         let uncompressed: UInt32 = frame.loadUnaligned(fromByteOffset: 4, as: UInt32.self)
         guard uncompressed == 0 else { return false }
         let payload = UnsafeRawBufferPointer(rebasing: frame[MessageFrame.headerByteCount...])

@@ -36,7 +36,7 @@ final class OperatorConsole: @unchecked Sendable {
 
     /// Longer than any node timeout plus its retry delay. A repair waits ten minutes for a message that is lost on an
     /// open connection, and then up to five more.
-    private static let patienceSeconds: UInt64 = 960
+    private static let timeoutSeconds: UInt64 = 960
     /// Longer than the request timeouts of a run.
     static let drainMilliseconds = 3_000
 
@@ -64,7 +64,7 @@ final class OperatorConsole: @unchecked Sendable {
     ///
     /// - Throws: `OperatorFailure` on timeout.
     func wait(until goal: String, _ obstacle: () async throws -> String?) async throws {
-        let deadline: UInt64 = clock.nanoseconds + OperatorConsole.patienceSeconds * 1_000_000_000
+        let deadline: UInt64 = clock.nanoseconds + OperatorConsole.timeoutSeconds * 1_000_000_000
         var pause = 100
         while true {
             let reason: String?
@@ -159,7 +159,7 @@ final class OperatorConsole: @unchecked Sendable {
                 return nil
             } catch {
                 if case CQLError.alreadyExists = error { return nil }
-                if !WorkloadClient.isRefusal(error) {
+                if !WorkloadClient.isRejection(error) {
                     await waitForFaultsToEnd()
                     await rest(milliseconds: OperatorConsole.drainMilliseconds)
                 }

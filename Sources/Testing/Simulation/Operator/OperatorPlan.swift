@@ -105,10 +105,10 @@ struct OperatorPlan: Sendable {
     }
 
     /// The datacenter of each initial node.
-    var places: [String] { layout.datacenters.flatMap { Array(repeating: $0.name, count: $0.nodeCount) } }
+    var nodeDatacenters: [String] { layout.datacenters.flatMap { Array(repeating: $0.name, count: $0.nodeCount) } }
 
     /// The number of initial nodes plus spare machines. A step adds at most two nodes.
-    var machineCount: Int { places.count + 2 * actions.count }
+    var machineCount: Int { nodeDatacenters.count + 2 * actions.count }
 }
 
 extension SeededGenerator {

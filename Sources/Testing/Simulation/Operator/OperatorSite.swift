@@ -15,7 +15,7 @@ import SimulatedHost
 final class OperatorSite: @unchecked Sendable {
     let cluster: SimulatedCluster
     let console: OperatorConsole
-    let keeper: NodeKeeper
+    let keeper: SimulatedNodeSupervisor
     let traffic: ClientTraffic
     let clock: HistoryClock
     /// For the operator's own reads and writes.
@@ -32,16 +32,16 @@ final class OperatorSite: @unchecked Sendable {
     /// The violations found by actions, as opposed to the workloads' checkers.
     var violations: [Violation] = []
     /// The datacenter of each machine that was ever a node.
-    private(set) var places: [String] = []
+    private(set) var nodeDatacenters: [String] = []
     private var areHintsPaused = false
 
     /// With fewer nodes, losing one loses the majority of the metadata voters.
-    static let leastNodeCount = 3
+    static let minimumNodeCount = 3
     /// Longer than the delay before nodes run their automatic cleanup.
     static let cleanupMilliseconds = 65_000
 
     init(
-        _ plan: OperatorPlan, _ cluster: SimulatedCluster, _ console: OperatorConsole, _ keeper: NodeKeeper,
+        _ plan: OperatorPlan, _ cluster: SimulatedCluster, _ console: OperatorConsole, _ keeper: SimulatedNodeSupervisor,
         _ traffic: ClientTraffic, _ clock: HistoryClock, _ generator: inout SeededGenerator
     ) throws {
         self.cluster = cluster
@@ -52,8 +52,8 @@ final class OperatorSite: @unchecked Sendable {
         self.client = WorkloadClient(0, cluster, generator.split(), timeout: .seconds(5))
         self.generator = generator.split()
         self.factors = Dictionary(uniqueKeysWithValues: plan.layout.datacenters.map { ($0.name, $0.factor) })
-        for node in cluster.nodes.indices { cluster.sendAway(node) }
-        for datacenter in plan.places { try addNode(in: datacenter) }
+        for node in cluster.nodes.indices { cluster.removeMember(node) }
+        for datacenter in plan.nodeDatacenters { try addNode(in: datacenter) }
     }
 
     // MARK: Topology
@@ -67,7 +67,7 @@ final class OperatorSite: @unchecked Sendable {
         return "{'class': 'NetworkTopologyStrategy', \(entries.joined(separator: ", "))}"
     }
 
-    func nodes(in datacenter: String) -> [Int] { cluster.present.filter { places[$0] == datacenter } }
+    func nodes(in datacenter: String) -> [Int] { cluster.present.filter { nodeDatacenters[$0] == datacenter } }
 
     /// Picks `count` distinct nodes of the cluster.
     func pickNodes(_ count: Int) -> [Int] {
@@ -76,12 +76,12 @@ final class OperatorSite: @unchecked Sendable {
 
     /// Configures the next spare machine, which the keeper then starts.
     func addNode(in datacenter: String, _ settings: [(String, String)] = []) throws {
-        let node: Int = places.count
-        places.append(datacenter)
+        let node: Int = nodeDatacenters.count
+        nodeDatacenters.append(datacenter)
         for (key, value) in settings + [("data_center", datacenter)] {
             try cluster.nodes[node].configuration.set(key, value)
         }
-        cluster.letIn(node)
+        cluster.addMember(node)
         let seeds: String = cluster.present.map { cluster.nodes[$0].address.hostText }.joined(separator: ",")
         for index in cluster.present { try cluster.nodes[index].configuration.set("seeds", seeds) }
     }
@@ -94,13 +94,13 @@ final class OperatorSite: @unchecked Sendable {
         try addNode(in: datacenter, settings)
         hasMovedRanges = true
         let role: String = dead.map { "replaces node\($0 + 1)" } ?? "joins"
-        console.note("node\(places.count) \(role) in \(datacenter) with auto_bootstrap \(bootstraps)")
-        return places.count - 1
+        console.note("node\(nodeDatacenters.count) \(role) in \(datacenter) with auto_bootstrap \(bootstraps)")
+        return nodeDatacenters.count - 1
     }
 
     /// Kills a node's process and keeps the keeper from restarting it.
     func retire(_ node: Int) {
-        cluster.sendAway(node)
+        cluster.removeMember(node)
         cluster.nodes[node].kill()
     }
 

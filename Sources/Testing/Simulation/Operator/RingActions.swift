@@ -63,7 +63,7 @@ struct RingActions {
     /// Removes a datacenter from the replication and then from the ring. A single-node datacenter may be dead by then.
     func removeDatacenter() async throws {
         let candidates: [String] = site.datacenters.filter {
-            cluster.present.count - site.nodes(in: $0).count >= OperatorSite.leastNodeCount
+            cluster.present.count - site.nodes(in: $0).count >= OperatorSite.minimumNodeCount
         }
         guard !candidates.isEmpty else { return site.skip("too few nodes would be left") }
         let name: String = site.generator.pick(candidates)
@@ -163,7 +163,7 @@ struct RingActions {
         try await console.underFaults(seconds: RingActions.removalSeconds) {
             for node in nodes {
                 let bootstraps: Bool = !site.generator.oneIn(3)
-                let successor: Int = try site.startNode(in: site.places[node], bootstraps: bootstraps, replacing: node)
+                let successor: Int = try site.startNode(in: site.nodeDatacenters[node], bootstraps: bootstraps, replacing: node)
                 if node.isMultiple(of: 2) { copyCommitLog(from: node, to: successor) }
             }
         }
@@ -174,7 +174,7 @@ struct RingActions {
         console.note("node\(successor + 1) has the commit log of node\(dead + 1)")
         let disk: SimulatedDisk = cluster.nodes[dead].machine.disk
         for path in disk.files(under: "/data/commitlog") where path.hasSuffix(".log") {
-            cluster.nodes[successor].machine.disk.plant(disk.contents(of: path) ?? [], at: path)
+            cluster.nodes[successor].machine.disk.putFile(disk.contents(of: path) ?? [], at: path)
         }
     }
 
@@ -189,7 +189,7 @@ struct RingActions {
             let ids: [UUID] = destroy(nodes)
             try await console.command(.post, "/ring/recovervoters", ids.map { ("node", "\($0)") })
             try await console.underFaults(seconds: RingActions.removalSeconds) {
-                for node in nodes { try site.startNode(in: site.places[node], bootstraps: true, replacing: node) }
+                for node in nodes { try site.startNode(in: site.nodeDatacenters[node], bootstraps: true, replacing: node) }
             }
             try await console.waitForStableRing()
             site.traffic.noteQuorumLoss()
@@ -198,10 +198,10 @@ struct RingActions {
 
     func dispensableNodes(besides leaving: [Int] = []) -> [Int] {
         let staying: [Int] = cluster.present.filter { !leaving.contains($0) }
-        guard staying.count > OperatorSite.leastNodeCount else { return [] }
+        guard staying.count > OperatorSite.minimumNodeCount else { return [] }
         return staying.filter { node in
-            let datacenter: String = site.places[node]
-            return staying.count { site.places[$0] == datacenter } > site.factors[datacenter] ?? 0
+            let datacenter: String = site.nodeDatacenters[node]
+            return staying.count { site.nodeDatacenters[$0] == datacenter } > site.factors[datacenter] ?? 0
         }
     }
 

@@ -55,7 +55,7 @@ struct StorageActions {
                 if site.generator.oneIn(4) { return remove([path], from: node) }
                 let length: Int = site.generator.oneIn(4) ? 0 : site.generator.below(last)
                 console.note("node\(node + 1) keeps \(length) of \(last + 1) bytes of \(path)")
-                return disk.plant(Array(bytes[..<length]), at: path)
+                return disk.putFile(Array(bytes[..<length]), at: path)
             }
         }
     }
@@ -106,7 +106,7 @@ struct StorageActions {
 
     private func remove(_ paths: [String], from node: Int) {
         console.note("node\(node + 1) loses \(paths.joined(separator: " "))")
-        for path in paths { cluster.nodes[node].machine.disk.vanish(path) }
+        for path in paths { cluster.nodes[node].machine.disk.deleteFile(path) }
     }
 
     // MARK: Snapshots

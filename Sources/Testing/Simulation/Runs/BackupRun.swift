@@ -13,7 +13,7 @@ package final class BackupRun: @unchecked Sendable {
     private let plan: BackupRunPlan
     private let cluster: SimulatedCluster
     private let clock: HistoryClock
-    private let keeper: NodeKeeper
+    private let keeper: SimulatedNodeSupervisor
     private let driver: FaultDriver
     private let mover: RingMover?
     private let console: OperatorConsole
@@ -39,7 +39,7 @@ package final class BackupRun: @unchecked Sendable {
         self.cluster = try SimulatedCluster(
             seed: seed, shape: plan.shape, shardCount: plan.shardCount, settings: BackupRun.settings(seed, options))
         self.clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
-        self.keeper = NodeKeeper(cluster, clock)
+        self.keeper = SimulatedNodeSupervisor(cluster, clock)
         self.driver = FaultDriver(cluster, keeper, clock)
         self.mover =
             plan.spareCount == 0
@@ -216,7 +216,7 @@ package final class BackupRun: @unchecked Sendable {
 
     private func finish(_ session: BackupSession) async throws {
         console.note("== without faults")
-        try await console.wait(until: "ring changes end") { mover?.isStill == false ? "the ring is changing" : nil }
+        try await console.wait(until: "ring changes end") { mover?.isSettled == false ? "the ring is changing" : nil }
         try await console.waitForStableRing()
         try await session.waitForJobs()
         await console.rest(milliseconds: BackupRun.quietMilliseconds)

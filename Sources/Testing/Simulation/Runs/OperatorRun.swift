@@ -27,7 +27,7 @@ package final class OperatorRun: @unchecked Sendable {
         let cluster = try SimulatedCluster(
             seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, settings: settings)
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
-        let keeper = NodeKeeper(cluster, clock)
+        let keeper = SimulatedNodeSupervisor(cluster, clock)
         let driver = FaultDriver(cluster, keeper, clock)
         // Datacenters are added and removed, so the workloads are unaware of them and use QUORUM and SERIAL.
         let shape = ClusterShape(nodeCount: plan.machineCount, copyCount: 1)
@@ -57,7 +57,7 @@ package final class OperatorRun: @unchecked Sendable {
         let factors: [ClusterShape.Factor] = plan.layout.datacenters.map {
             .init(datacenter: $0.name, count: $0.factor)
         }
-        let places: [ClusterShape.Place] = plan.places.map { .init(datacenter: $0, rack: "rack1") }
+        let places: [ClusterShape.NodeLocation] = plan.nodeDatacenters.map { .init(datacenter: $0, rack: "rack1") }
         let violations: [Violation] = site.traffic.violations + site.violations
         var report = RunReport(
             seed: cluster.world.seed, shape: ClusterShape(places: places, factors: factors, knowsDatacenters: true),
@@ -165,7 +165,7 @@ package final class OperatorRun: @unchecked Sendable {
         try await site.repair()
         for workload in site.traffic.all {
             try await console.wait(until: "\(workload.tableNames.joined(separator: ", ")) can be read") {
-                await workload.lookAgain(site.client) ? nil : "a read fails"
+                await workload.finalRead(site.client) ? nil : "a read fails"
             }
         }
         site.client.close()

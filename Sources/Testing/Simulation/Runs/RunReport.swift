@@ -21,7 +21,7 @@ package struct RunReport: Sendable {
     /// The number of successful restores of backups and to points in time. Nil unless this is a backup run.
     package var restoreCounts: (backups: Int, times: Int)?
 
-    package var isGood: Bool { violations.isEmpty }
+    package var hasPassed: Bool { violations.isEmpty }
 
     /// A one-line summary.
     package var summary: String {
@@ -30,14 +30,14 @@ package struct RunReport: Sendable {
         let kinds: String = work.map(\.rawValue).joined(separator: ",")
         let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
         let restores: String = restoreCounts.map { "restores \($0.backups) as-of \($0.times) " } ?? ""
-        return "seed \(seed) \(isGood ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.copies) "
+        return "seed \(seed) \(hasPassed ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.replicationSummary) "
             + "work \(kinds) \(steps)\(restores)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 
     /// The summary, followed by the details of each violation.
     package var text: String {
         var lines: [String] = [summary] + violations.map(\.description) + undecided.map { "  undecided: " + $0 }
-        if !isGood, !journal.isEmpty { lines += ["operator:"] + journal.map { "    " + $0 } }
+        if !hasPassed, !journal.isEmpty { lines += ["operator:"] + journal.map { "    " + $0 } }
         return lines.joined(separator: "\n")
     }
 }

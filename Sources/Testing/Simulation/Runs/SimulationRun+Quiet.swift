@@ -13,7 +13,7 @@ extension SimulationRun {
 
     func settle() async {
         driver.heal()
-        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringTryCount, { mover.isStill }) {
+        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringTryCount, { mover.isSettled }) {
             return
         }
         guard await waitForNodes() else { return }
@@ -22,7 +22,7 @@ extension SimulationRun {
         let client: WorkloadClient = clients[0]
         // If no process was terminated, hints alone must have updated all replicas. This excludes ring changes, because
         // a hint is not delivered to a node that takes over from its target.
-        if !plan.endsNodes, cluster.nodes.count > 1, mover == nil {
+        if !plan.terminatesNodes, cluster.nodes.count > 1, mover == nil {
             for rows in rows {
                 guard await untilDone("replicas answer", { await self.readReplicas(of: rows) }) else { return }
                 violations += rows.violations()
@@ -33,7 +33,7 @@ extension SimulationRun {
             guard await untilDone("all replicas answer reads at ALL", { await rows.repair(client) }) else { return }
         }
         for workload in workloads {
-            guard await untilDone("everything can be read", { await workload.lookAgain(client) }) else { return }
+            guard await untilDone("everything can be read", { await workload.finalRead(client) }) else { return }
         }
         for rows in rows { _ = await untilDone("replicas answer", { await self.readReplicas(of: rows) }) }
     }

@@ -18,7 +18,7 @@ package struct RunOptions: Sendable {
     /// The faults. If nil, the seed decides.
     package var plan: FaultPlan?
     /// Whether one node's files are corrupted, provided that other replicas exist. If nil, the seed decides.
-    package var isDamaging: Bool?
+    package var injectsCorruption: Bool?
     /// The workloads. If nil, the seed decides.
     package var workloads: [WorkloadKind]?
     /// Whether the report includes the full trace.
@@ -39,7 +39,7 @@ package final class SimulationRun: @unchecked Sendable {
     package let plan: FaultPlan
     let options: RunOptions
     let clock: HistoryClock
-    let keeper: NodeKeeper
+    let keeper: SimulatedNodeSupervisor
     let driver: FaultDriver
     /// Nil if the run has no ring changes.
     let mover: RingMover?
@@ -51,7 +51,7 @@ package final class SimulationRun: @unchecked Sendable {
     let schema: SchemaWorkload?
     let workloads: [any Workload]
     /// The weighted list from which a client picks its next workload.
-    private let lots: [any Workload]
+    private let weightedWorkloads: [any Workload]
     var clients: [WorkloadClient] = []
     /// Violations found before the histories are checked.
     var violations: [Violation] = []
@@ -79,10 +79,10 @@ package final class SimulationRun: @unchecked Sendable {
         var plan: FaultPlan = options.plan ?? drawn
         var damage = SeededGenerator(seed: seed ^ 0xDA3A_6ED0_F11E_5EED)
         let isDamaging: Bool =
-            options.isDamaging
+            options.injectsCorruption
             ?? (damage.oneIn(5) && options.plan == nil && options.nodeCount == nil && options.layout == nil)
         if isDamaging, shape.survivesLoss, spareCount == 0 {
-            plan = plan.damaging(
+            plan = plan.addingCorruption(
                 &damage, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
         }
         (self.options, self.plan, self.shape, self.kinds) = (options, plan, shape, kinds)
@@ -94,7 +94,7 @@ package final class SimulationRun: @unchecked Sendable {
         self.cluster = cluster
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         self.clock = clock
-        self.keeper = NodeKeeper(cluster, clock)
+        self.keeper = SimulatedNodeSupervisor(cluster, clock)
         self.mover =
             spareCount == 0
             ? nil
@@ -106,7 +106,7 @@ package final class SimulationRun: @unchecked Sendable {
             ($0, SimulationRun.make($0, clock, cluster, driver, shape, plan))
         }
         self.workloads = made.map(\.workload)
-        self.lots = made.flatMap { Array(repeating: $0.workload, count: $0.kind.lotCount) }
+        self.weightedWorkloads = made.flatMap { Array(repeating: $0.workload, count: $0.kind.weight) }
         self.rows = workloads.compactMap { $0 as? RowWorkload }
         self.schema = workloads.lazy.compactMap { $0 as? SchemaWorkload }.first
         for number in 1...max(1, options.clientCount) {
@@ -130,7 +130,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .schema: return SchemaWorkload(clock, cluster)
         case .batches: return BatchWorkload(clock)
         case .expiry: return ExpiryWorkload(clock) { driver.clocks }
-        case .times: return TimeWorkload(clock, isQuiet: plan.isAboutClocks) { driver.clocks }
+        case .times: return TimeWorkload(clock, isQuiet: plan.hasOnlyClockFaults) { driver.clocks }
         case .scans: return ScanWorkload(clock, .plain, settlingMilliseconds: settling)
         case .truncation: return ScanWorkload(clock, .truncating, settlingMilliseconds: settling)
         case .indexes: return ScanWorkload(clock, .indexed, settlingMilliseconds: settling)
@@ -139,7 +139,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
         case .cancels: return CancelWorkload(clock, cluster)
         case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
-        case .changes: return ChangeWorkload(clock, cluster, hasRightClocks: plan.hasRightClocks)
+        case .changes: return ChangeWorkload(clock, cluster, hasRightClocks: plan.hasCorrectClocks)
         }
     }
 
@@ -235,9 +235,9 @@ package final class SimulationRun: @unchecked Sendable {
 
     private func work(_ client: WorkloadClient) async {
         while !isStopping {
-            if !lots.isEmpty { await lots[client.generator.below(lots.count)].act(client) }
+            if !weightedWorkloads.isEmpty { await weightedWorkloads[client.generator.below(weightedWorkloads.count)].act(client) }
             // Only one client changes the schema.
-            if let schema, client.number == 1, lots.isEmpty || client.generator.oneIn(12) { await schema.act(client) }
+            if let schema, client.number == 1, weightedWorkloads.isEmpty || client.generator.oneIn(12) { await schema.act(client) }
             await client.rest(40)
         }
     }

@@ -5,8 +5,8 @@ struct AccessDirectory: Sendable {
     static let users = ["user1", "user2", "user3"]
     static let groups = ["group1", "group2"]
     static let tables = ["guarded1", "guarded2"]
-    static let rights: [AccessRight] = tables.flatMap {
-        [AccessRight(isWrite: false, table: $0), AccessRight(isWrite: true, table: $0)]
+    static let permissions: [AccessPermission] = tables.flatMap {
+        [AccessPermission(isWrite: false, table: $0), AccessPermission(isWrite: true, table: $0)]
     }
 
     private(set) var facts: [AccessFact: Int] = [:]
@@ -19,7 +19,7 @@ struct AccessDirectory: Sendable {
         for role in AccessDirectory.users + AccessDirectory.groups {
             let statement: AccessStatement = create(role)
             schema.append(statement.text)
-            took(statement)
+            apply(statement)
         }
     }
 
@@ -29,10 +29,10 @@ struct AccessDirectory: Sendable {
     func password(of user: String) -> Int { facts[.password(user)] ?? -1 }
 
     /// Whether a user's login is likely to succeed.
-    func admits(_ user: String) -> Bool { isSo(.exists(user)) && isSo(.mayLogIn(user)) }
+    func admits(_ user: String) -> Bool { holds(.exists(user)) && holds(.mayLogIn(user)) }
 
     /// Records that a statement was executed.
-    mutating func took(_ statement: AccessStatement) {
+    mutating func apply(_ statement: AccessStatement) {
         facts.merge(statement.effects) { $1 }
     }
 
@@ -40,14 +40,14 @@ struct AccessDirectory: Sendable {
         let user: String = AccessDirectory.users[generator.below(AccessDirectory.users.count)]
         let group: String = AccessDirectory.groups[generator.below(AccessDirectory.groups.count)]
         let role: String = generator.oneIn(2) ? user : group
-        let right: AccessRight = AccessDirectory.rights[generator.below(AccessDirectory.rights.count)]
+        let right: AccessPermission = AccessDirectory.permissions[generator.below(AccessDirectory.permissions.count)]
         let draw: Int = generator.below(20)
         // Restore dropped and disabled roles quickly, or users would have nothing to do.
-        if !isSo(.exists(role)) { return create(role) }
-        if role == user, !isSo(.mayLogIn(user)) { return setLogin(of: user) }
+        if !holds(.exists(role)) { return create(role) }
+        if role == user, !holds(.mayLogIn(user)) { return setLogin(of: user) }
         switch draw {
         case 0..<10: return toggle(right, of: role)
-        case 10..<13 where isSo(.exists(user)) && isSo(.exists(group)): return toggle(user, in: group)
+        case 10..<13 where holds(.exists(user)) && holds(.exists(group)): return toggle(user, in: group)
         case 13..<15 where role == user: return setLogin(of: user)
         case 15..<17 where role == user: return setPassword(of: user)
         case 17 where role == user: return setSuperuser(user)
@@ -58,31 +58,31 @@ struct AccessDirectory: Sendable {
 
     // MARK: Statements
 
-    private func isSo(_ fact: AccessFact) -> Bool { facts[fact] == 1 }
+    private func holds(_ fact: AccessFact) -> Bool { facts[fact] == 1 }
 
-    private func toggle(_ right: AccessRight, of role: String) -> AccessStatement {
-        let fact = AccessFact.right(role, right)
+    private func toggle(_ right: AccessPermission, of role: String) -> AccessStatement {
+        let fact = AccessFact.permission(role, right)
         let words: String = (right.isWrite ? "MODIFY" : "SELECT") + " ON sim.\(right.table)"
-        return isSo(fact)
+        return holds(fact)
             ? AccessStatement("REVOKE \(words) FROM \(role)", [fact: 0], isRestricting: true)
             : AccessStatement("GRANT \(words) TO \(role)", [fact: 1], isRestricting: false)
     }
 
     private func toggle(_ user: String, in group: String) -> AccessStatement {
         let fact = AccessFact.member(user, of: group)
-        return isSo(fact)
+        return holds(fact)
             ? AccessStatement("REVOKE \(group) FROM \(user)", [fact: 0], isRestricting: true)
             : AccessStatement("GRANT \(group) TO \(user)", [fact: 1], isRestricting: false)
     }
 
     private func setLogin(of user: String) -> AccessStatement {
-        let mayLogIn: Bool = !isSo(.mayLogIn(user))
+        let mayLogIn: Bool = !holds(.mayLogIn(user))
         return AccessStatement(
             "ALTER ROLE \(user) WITH LOGIN = \(mayLogIn)", [.mayLogIn(user): mayLogIn ? 1 : 0], isRestricting: true)
     }
 
     private func setSuperuser(_ user: String) -> AccessStatement {
-        let isSuperuser: Bool = !isSo(.isSuperuser(user))
+        let isSuperuser: Bool = !holds(.isSuperuser(user))
         return AccessStatement(
             "ALTER ROLE \(user) WITH SUPERUSER = \(isSuperuser)", [.isSuperuser(user): isSuperuser ? 1 : 0],
             isRestricting: true)
@@ -97,7 +97,7 @@ struct AccessDirectory: Sendable {
 
     /// A recreated role has none of the permissions of the earlier role with its name.
     private mutating func create(_ role: String) -> AccessStatement {
-        var effects: [AccessFact: Int] = nothing(of: role)
+        var effects: [AccessFact: Int] = factsOfMissingRole(of: role)
         effects[.exists(role)] = 1
         guard AccessDirectory.users.contains(role) else {
             return AccessStatement("CREATE ROLE \(role)", effects, isRestricting: false)
@@ -111,15 +111,15 @@ struct AccessDirectory: Sendable {
     }
 
     private func drop(_ role: String) -> AccessStatement {
-        AccessStatement("DROP ROLE \(role)", nothing(of: role), isRestricting: true)
+        AccessStatement("DROP ROLE \(role)", factsOfMissingRole(of: role), isRestricting: true)
     }
 
     /// Returns the facts about a role that does not exist.
-    private func nothing(of role: String) -> [AccessFact: Int] {
+    private func factsOfMissingRole(of role: String) -> [AccessFact: Int] {
         var effects: [AccessFact: Int] = [
             .exists(role): 0, .mayLogIn(role): 0, .isSuperuser(role): 0, .password(role): -1,
         ]
-        for right in AccessDirectory.rights { effects[.right(role, right)] = 0 }
+        for right in AccessDirectory.permissions { effects[.permission(role, right)] = 0 }
         for user in AccessDirectory.users {
             for group in AccessDirectory.groups where user == role || group == role {
                 effects[.member(user, of: group)] = 0

@@ -13,7 +13,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
 
     private let cluster: SimulatedCluster
     private let recorder: HistoryRecorder<AccessStatement, AccessConfirmation>
-    private let visits: AccessVisits
+    private let visits: UserSessions
     private let settlingMilliseconds: Int
     private var directory = AccessDirectory()
     private let initial: AccessDirectory
@@ -23,7 +23,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster, settlingMilliseconds: Int) {
         self.cluster = cluster
         self.recorder = HistoryRecorder("roles", clock)
-        self.visits = AccessVisits(clock, cluster)
+        self.visits = UserSessions(clock, cluster)
         self.settlingMilliseconds = settlingMilliseconds
         self.initial = directory
     }
@@ -36,14 +36,14 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         let present: [Int] = cluster.present
         let node: Int = present[client.generator.below(present.count)]
         let user: String = AccessDirectory.users[client.generator.below(AccessDirectory.users.count)]
-        let right: AccessRight = AccessDirectory.rights[client.generator.below(AccessDirectory.rights.count)]
+        let right: AccessPermission = AccessDirectory.permissions[client.generator.below(AccessDirectory.permissions.count)]
         let way: Int = client.generator.below(5)
         if client.generator.oneIn(8) { logIn(user, at: node, client, stays: false) }
         if await visits.use(right, user, at: node, client, way: way) { return }
         if directory.admits(user) || client.generator.oneIn(10) { logIn(user, at: node, client, stays: true) }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         guard hasAsked else {
             hasAsked = true
             for node in cluster.present {
@@ -54,7 +54,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         guard visits.isQuiet else { return false }
         for node in cluster.present {
             for user in AccessDirectory.users {
-                for right in AccessDirectory.rights { await visits.use(right, user, at: node, client, way: 2) }
+                for right in AccessDirectory.permissions { await visits.use(right, user, at: node, client, way: 2) }
             }
         }
         visits.close()
@@ -64,7 +64,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package func violations() -> [Violation] {
         let checker = AccessChecker(
             recorder.history(of: 0), initial: initial.facts, groups: AccessDirectory.groups,
-            nodes: 1...cluster.nodes.count, troubles: cluster.troubles, settlingMilliseconds: settlingMilliseconds)
+            nodes: 1...cluster.nodes.count, troubles: cluster.faultTimeline, settlingMilliseconds: settlingMilliseconds)
         return checker.violation(visits.attempts).map { [$0] } ?? []
     }
 
@@ -82,7 +82,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         let answer = await client.send(statement.text, [], QueryOptions(), to: node, isPrepared: false)
         switch answer {
         case .done(let result):
-            directory.took(statement)
+            directory.apply(statement)
             recorder.end(ticket, AccessConfirmation(missing: missing(result.warnings)))
         case .refused(let reason): recorder.forget(ticket, because: reason)
         case .unknown(let reason): recorder.leaveOpen(ticket, because: reason)

@@ -18,15 +18,15 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
     private let timestamps: ClientTimestamps
     private var batches: [Batch] = []
     /// For each batch, whether each of its partitions had its row at the last check.
-    private var atTheEnd: [Int: [BatchReading]] = [:]
-    private var lookCount = 0
+    private var finalReadings: [Int: [BatchReading]] = [:]
+    private var checkCount = 0
 
     /// The batches of an era share a few partitions. Each new era uses new ones, so that reads stay small.
     private static let partitionsOfEra = 4
     private static let batchesOfEra = 12
     /// The number of final checks before a partial batch counts as a violation. Batch log replay may have to wait for
     /// clocks that were set back.
-    private static let lookLimit = 36
+    private static let checkLimit = 36
 
     package init(_ clock: HistoryClock) {
         self.recorder = HistoryRecorder("batched row", clock)
@@ -47,18 +47,18 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
-        atTheEnd = [:]
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
+        finalReadings = [:]
         let eras: Int = (batches.count + BatchWorkload.batchesOfEra - 1) / BatchWorkload.batchesOfEra
         for partition in 0..<(eras * BatchWorkload.partitionsOfEra) {
             guard let present = await read(partition, client) else { return false }
             for batch in batches where batch.partitions.contains(partition) {
-                atTheEnd[batch.number, default: []].append(
+                finalReadings[batch.number, default: []].append(
                     BatchReading(partition: partition, isPresent: present.contains(batch.number)))
             }
         }
-        lookCount += 1
-        return lookCount >= BatchWorkload.lookLimit || parts().isEmpty
+        checkCount += 1
+        return checkCount >= BatchWorkload.checkLimit || partialBatchViolations().isEmpty
     }
 
     package func violations() -> [Violation] {
@@ -66,11 +66,11 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
             QuorumVisibilityChecker().violation(
                 recorder.history(of: key), of: "row of batch \(BatchWorkload.number(of: key))")
         }
-        return rows.isEmpty ? parts() : rows
+        return rows.isEmpty ? partialBatchViolations() : rows
     }
 
     /// Returns a violation for each partially applied batch.
-    private func parts() -> [Violation] {
+    private func partialBatchViolations() -> [Violation] {
         batches.compactMap { batch in
             var history: [String] = []
             for partition in batch.partitions {
@@ -80,7 +80,7 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
                 history += changes.map { "partition \(partition): \($0)" }
             }
             return BatchChecker().violation(
-                atTheEnd[batch.number] ?? [], of: "batch \(batch.number)", history: history)
+                finalReadings[batch.number] ?? [], of: "batch \(batch.number)", history: history)
         }
     }
 

@@ -57,7 +57,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
     }
 
     /// Checks that no read is still running, because all have exceeded their timeout by now.
-    func lookAgain(_ client: WorkloadClient) async -> Bool {
+    func finalRead(_ client: WorkloadClient) async -> Bool {
         for node in cluster.present {
             guard let texts: [String] = await listed(client, node)?.map(\.text) else { return false }
             if texts.contains(where: { $0.contains("FROM sim.cancels") }) {

@@ -14,11 +14,11 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
     /// The drops of each alterable column.
     private var drops: [Int: [ColumnDrop]] = [:]
     /// Whether each column exists, as far as the client that alters them knows.
-    private var isThere: [Bool] = [false, false, false]
+    private var columnExists: [Bool] = [false, false, false]
     private var nextValue: Int64 = 0
     private let keyCount = 5
     /// Column 0 is never dropped.
-    private var columns: Range<Int> { 0..<(isThere.count + 1) }
+    private var columns: Range<Int> { 0..<(columnExists.count + 1) }
 
     /// - Parameter learningMilliseconds: how long a node may take to learn of a schema change.
     package init(_ clock: HistoryClock, learningMilliseconds: Int) {
@@ -36,7 +36,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         if client.generator.oneIn(2) { await write(key, client) } else { await read(key, client) }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in 0..<keyCount {
             let isSeen: Bool = await read(key, client)
             if !isSeen { return false }
@@ -57,10 +57,10 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
     // MARK: Requests
 
     private func alter(_ client: WorkloadClient) async {
-        let index: Int = client.generator.below(isThere.count)
+        let index: Int = client.generator.below(columnExists.count)
         let column: Int = index + 1
         let node: Int = client.nextNode()
-        let isDrop: Bool = isThere[index]
+        let isDrop: Bool = columnExists[index]
         let text = "ALTER TABLE sim.altered \(isDrop ? "DROP" : "ADD") x\(column)" + (isDrop ? "" : " bigint")
         _ = clock.nextOperation()
         let invoked: Moment = clock.now
@@ -69,10 +69,10 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         switch answer {
         case .done:
             if isDrop { drops[column, default: []].append(ColumnDrop(invoked: invoked, returned: clock.now)) }
-            isThere[index].toggle()
+            columnExists[index].toggle()
         case .refused:
             // An earlier change with an unknown outcome may have been applied.
-            isThere[index].toggle()
+            columnExists[index].toggle()
         case .unknown:
             if isDrop { drops[column, default: []].append(ColumnDrop(invoked: invoked)) }
         }
@@ -84,7 +84,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         var tickets: [HistoryRecorder<ColumnAction, ColumnResult>.Ticket] = []
         var names: [String] = ["k"]
         var values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: key)]
-        let chosen: [Int] = columns.filter { $0 == 0 || isThere[$0 - 1] }.filter { _ in !client.generator.oneIn(3) }
+        let chosen: [Int] = columns.filter { $0 == 0 || columnExists[$0 - 1] }.filter { _ in !client.generator.oneIn(3) }
         guard !chosen.isEmpty else { return }
         for column in chosen {
             nextValue += 1

@@ -50,7 +50,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         await perform(action, on: key, client)
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
             let isDone: Bool = await perform(.read, on: key, client)
             if !isDone { return false }
@@ -81,7 +81,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
     /// Returns the datacenter in which a register uses LOCAL_SERIAL, or nil if it uses SERIAL. Each datacenter gets one
     /// of every three registers.
     private func home(of key: Int) -> String? {
-        guard shape.knowsDatacenters, key % 3 > 0 else { return nil }
+        guard shape.isDatacenterAware, key % 3 > 0 else { return nil }
         return shape.datacenters[(key % 3 - 1) % shape.datacenters.count]
     }
 

@@ -29,7 +29,7 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
         await perform(isRead ? .read : .add(client.generator.oneIn(4) ? -amount : amount), on: key, client)
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
             let isDone: Bool = await perform(.read, on: key, client)
             if !isDone { return false }

@@ -49,7 +49,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
             let isSeen: Bool = await read(key, client)
             if !isSeen { return false }

@@ -63,7 +63,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    func lookAgain(_ client: WorkloadClient) async -> Bool { await scan(.all, at: client.nextNode(), client) == nil }
+    func finalRead(_ client: WorkloadClient) async -> Bool { await scan(.all, at: client.nextNode(), client) == nil }
 
     func violations() -> [Violation] { found.map(\.violation) }
 

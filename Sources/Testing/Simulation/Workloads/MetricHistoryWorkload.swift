@@ -45,7 +45,7 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    func lookAgain(_ client: WorkloadClient) async -> Bool {
+    func finalRead(_ client: WorkloadClient) async -> Bool {
         if restart == nil {
             let node: Int = client.generator.pick(cluster.present)
             guard let history: JSONValue = await history(at: node) else { return false }

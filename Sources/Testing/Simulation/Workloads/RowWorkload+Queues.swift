@@ -21,7 +21,7 @@ extension RowWorkload {
 
     /// Writes or deletes a run of individual rows in one batch.
     private func changeRun(_ partition: Int, _ rows: Range<Int>, isDeleted: Bool, _ client: WorkloadClient) async {
-        let value: Int64 = takeValue()
+        let value: Int64 = makeUniqueValue()
         let timestamp: Int64 = timestamps.next(client)
         let changes: [String] = rows.map { row in
             isDeleted
@@ -36,7 +36,7 @@ extension RowWorkload {
 
     /// Reads the first live row, which also shows that all rows before it are absent.
     private func readFirst(_ partition: Int, _ client: WorkloadClient) async {
-        let course: Course = course(client, isRead: true)
+        let course: RequestRoute = chooseRoute(client, isRead: true)
         let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, course, client)
         let answer = await client.send(
             nextSelection() + " LIMIT 1", [Int32(truncatingIfNeeded: partition)],

@@ -28,7 +28,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// The write timestamp of each value.
     private var writeTimes: [Int64: Int64] = [:]
     private var readCount = 0
-    private var atTheEnd: [Int: [ReplicaReading]] = [:]
+    private var finalReadings: [Int: [ReplicaReading]] = [:]
 
     package init(
         _ clock: HistoryClock, _ shape: ClusterShape, hasStatic: Bool, isQueue: Bool = false, partitionCount: Int = 6
@@ -65,7 +65,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         for partition in 0..<partitionCount {
             let isSeen: Bool = await scan(partition, pageSize: nil, client)
             if !isSeen { return false }
@@ -87,7 +87,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         for key in recorder.keys {
             let subject = name(of: key)
             let history: RowHistory = recorder.history(of: key)
-            let readings: [ReplicaReading] = atTheEnd[key] ?? []
+            let readings: [ReplicaReading] = finalReadings[key] ?? []
             var found: Violation?
             for domain in allDomains where found == nil {
                 found = QuorumVisibilityChecker().violation(history.seen(by: domain, domains), of: subject)
@@ -105,12 +105,12 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         let found: [Int: RowResult] = try rows(of: result)
         for row in 0..<rowsOfPartition + (hasStatic ? 1 : 0) {
             let key: Int = key(partition, row)
-            atTheEnd[key, default: []].append(ReplicaReading(node: node, result: found[key] ?? .absent))
+            finalReadings[key, default: []].append(ReplicaReading(node: node, result: found[key] ?? .absent))
         }
     }
 
     package func forgetReadings() {
-        atTheEnd = [:]
+        finalReadings = [:]
     }
 
     package var partitions: Range<Int> { 0..<partitionCount }
@@ -139,11 +139,11 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     // MARK: Consistency levels
 
     private var allDomains: [ReadDomain] {
-        [.cluster] + (shape.knowsDatacenters ? shape.datacenters.map { .datacenter($0) } : [])
+        [.cluster] + (shape.isDatacenterAware ? shape.datacenters.map { .datacenter($0) } : [])
     }
 
     /// A request's coordinator, its consistency level, and the domains whose quorums it intersects.
-    struct Course {
+    struct RequestRoute {
         let node: Int
         /// The nodes that may coordinate later pages.
         let nodes: [Int]
@@ -151,25 +151,25 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         let domains: Set<ReadDomain>
     }
 
-    func course(_ client: WorkloadClient, isRead: Bool) -> Course {
+    func chooseRoute(_ client: WorkloadClient, isRead: Bool) -> RequestRoute {
         let node: Int = client.nextNode()
         let everywhere = Array(0..<shape.nodeCount)
-        guard shape.knowsDatacenters else {
-            return Course(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
+        guard shape.isDatacenterAware else {
+            return RequestRoute(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
         }
-        let datacenter: String = shape.places[node].datacenter
+        let datacenter: String = shape.locations[node].datacenter
         switch client.generator.below(4) {
-        case 0: return Course(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
+        case 0: return RequestRoute(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
         case 1 where !isRead:
-            return Course(node: node, nodes: everywhere, level: .eachQuorum, domains: Set(allDomains))
+            return RequestRoute(node: node, nodes: everywhere, level: .eachQuorum, domains: Set(allDomains))
         default:
-            return Course(
+            return RequestRoute(
                 node: node, nodes: shape.nodes(in: datacenter), level: .localQuorum, domains: [.datacenter(datacenter)])
         }
     }
 
     func begin(
-        _ keys: [Int], _ action: RowAction, _ course: Course, _ client: WorkloadClient
+        _ keys: [Int], _ action: RowAction, _ course: RequestRoute, _ client: WorkloadClient
     ) -> [HistoryRecorder<RowAction, RowResult>.Ticket] {
         keys.map { key in
             let ticket = recorder.begin(key, action, client: client.number, node: course.node + 1)
@@ -181,13 +181,13 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     // MARK: Changes
 
     /// Returns a value that has not been written before.
-    func takeValue() -> Int64 {
+    func makeUniqueValue() -> Int64 {
         nextValue += 1
         return nextValue
     }
 
     private func write(_ partition: Int, _ row: Int, _ client: WorkloadClient) async {
-        let value: Int64 = takeValue()
+        let value: Int64 = makeUniqueValue()
         let timestamp: Int64 = timestamps.next(client)
         let pad = String(repeating: "x", count: client.generator.below(200))
         let (p, c) = (Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: row))
@@ -225,7 +225,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         _ keys: [Int], _ action: RowAction, _ text: String, _ values: [(any CQLEncodable)?], _ timestamp: Int64,
         _ client: WorkloadClient
     ) async {
-        let course: Course = course(client, isRead: false)
+        let course: RequestRoute = chooseRoute(client, isRead: false)
         let tickets = begin(keys, action, course, client)
         if case .write(let value, _) = action { writeTimes[value] = timestamp }
         var options = QueryOptions(consistency: course.level)
@@ -239,7 +239,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     private func actOnStatic(_ partition: Int, _ client: WorkloadClient) async {
         let p = Int32(truncatingIfNeeded: partition)
         let own: Int = key(partition, rowsOfPartition)
-        let value: Int64 = takeValue()
+        let value: Int64 = makeUniqueValue()
         let row: Int = client.generator.below(rowsOfPartition)
         switch client.generator.below(20) {
         case 0..<5:
@@ -268,7 +268,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     // MARK: Reads
 
     private func readStatic(_ partition: Int, _ text: String, _ client: WorkloadClient) async {
-        let course: Course = course(client, isRead: true)
+        let course: RequestRoute = chooseRoute(client, isRead: true)
         let tickets = begin([key(partition, rowsOfPartition)], .read, course, client)
         let answer = await client.send(
             text, [Int32(truncatingIfNeeded: partition)], QueryOptions(consistency: course.level), to: course.node)
@@ -283,7 +283,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     }
 
     private func read(_ partition: Int, _ row: Int, _ client: WorkloadClient) async {
-        let course: Course = course(client, isRead: true)
+        let course: RequestRoute = chooseRoute(client, isRead: true)
         let tickets = begin([key(partition, row)], .read, course, client)
         let values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: row)]
         let answer = await client.send(
@@ -301,9 +301,9 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     func scan(
         _ partition: Int?, pageSize: Int32?, _ client: WorkloadClient, level wanted: Consistency? = nil
     ) async -> Bool {
-        var course: Course = course(client, isRead: true)
+        var course: RequestRoute = chooseRoute(client, isRead: true)
         if let wanted {
-            course = Course(node: course.node, nodes: course.nodes, level: wanted, domains: Set(allDomains))
+            course = RequestRoute(node: course.node, nodes: course.nodes, level: wanted, domains: Set(allDomains))
         }
         let rowCount: Int = rowsOfPartition + (hasStatic ? 1 : 0)
         let keys: [Int] = (partition.map { $0...$0 } ?? 0...(partitionCount - 1)).flatMap { partition in

@@ -81,7 +81,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         let isSeen: Bool = await scan(client)
         return isSeen ? await count(client) : false
     }

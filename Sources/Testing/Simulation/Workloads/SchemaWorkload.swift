@@ -34,7 +34,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     package var schema: [String] { [] }
 
     package func act(_ client: WorkloadClient) async {
-        if !busyTables.isEmpty, client.generator.oneIn(5) { return await compactOtherwise(client) }
+        if !busyTables.isEmpty, client.generator.oneIn(5) { return await alterCompaction(client) }
         let table: Int = client.generator.below(3)
         switch client.generator.below(5) {
         case 0, 1: await create(table, client)
@@ -43,7 +43,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool {
+    package func finalRead(_ client: WorkloadClient) async -> Bool {
         seen = []
         for node in cluster.present {
             var lines: [String] = []
@@ -119,7 +119,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         settle(number, answer) { $0.columns.append(column) }
     }
 
-    private func compactOtherwise(_ client: WorkloadClient) async {
+    private func alterCompaction(_ client: WorkloadClient) async {
         let table: String = busyTables[client.generator.below(busyTables.count)]
         let compaction: String = DrawnCompaction.map(&client.generator)
         _ = await send("ALTER TABLE \(table) WITH compaction = \(compaction)", to: client.nextNode(), client)
@@ -136,7 +136,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     private func send(_ text: String, to node: Int, _ client: WorkloadClient) async -> Attempt<QueryResult> {
         _ = clock.nextOperation()
         let answer = await client.send(text, [], QueryOptions(consistency: .quorum), to: node, isPrepared: false)
-        clock.note("schema at node \(node + 1): \(text): \(SchemaWorkload.words(answer))")
+        clock.note("schema at node \(node + 1): \(text): \(SchemaWorkload.summary(answer))")
         return answer
     }
 
@@ -149,7 +149,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    private static func words(_ answer: Attempt<QueryResult>) -> String {
+    private static func summary(_ answer: Attempt<QueryResult>) -> String {
         switch answer {
         case .done: "done"
         case .refused(let reason): "refused: \(reason)"

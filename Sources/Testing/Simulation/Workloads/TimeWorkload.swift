@@ -57,10 +57,10 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
             second = await write(text, key, client.generator.oneIn(2) ? .sent : .own, client)
         }
         guard let second else { return }
-        await look(key, first, second, wanted: isDeletion ? nil : 2, client)
+        await readBack(key, first, second, wanted: isDeletion ? nil : 2, client)
     }
 
-    package func lookAgain(_ client: WorkloadClient) async -> Bool { true }
+    package func finalRead(_ client: WorkloadClient) async -> Bool { true }
 
     package func violations() -> [Violation] {
         let checker = TimeChecker(clocks(), isQuiet: isQuiet)
@@ -78,14 +78,14 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         let began: UInt64 = clock.nanoseconds
         let answer = await client.send(text, [Int32(truncatingIfNeeded: key)], options, to: node)
         guard case .done = answer else {
-            clock.note("time \(key): \(time.rawValue) at node \(node + 1) → \(answer.words)")
+            clock.note("time \(key): \(time.rawValue) at node \(node + 1) → \(answer.summary)")
             return nil
         }
         clock.note("time \(key): \(time.rawValue) at node \(node + 1) → acknowledged: \(text)")
         return WritePair.Write(time, node: node, began: began, ended: clock.nanoseconds)
     }
 
-    private func look(
+    private func readBack(
         _ key: Int, _ first: WritePair.Write, _ second: WritePair.Write, wanted: Int32?, _ client: WorkloadClient
     ) async {
         let answer = await client.send(
@@ -100,7 +100,7 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
 }
 
 extension Attempt {
-    fileprivate var words: String {
+    fileprivate var summary: String {
         switch self {
         case .done: "done"
         case .refused(let reason): "refused: \(reason)"

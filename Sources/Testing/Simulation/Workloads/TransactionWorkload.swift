@@ -62,7 +62,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    func lookAgain(_ client: WorkloadClient) async -> Bool {
+    func finalRead(_ client: WorkloadClient) async -> Bool {
         for group in 0..<groupCount {
             let keys: [Int] = keys(of: group)
             let request: Request = Self.transaction(0, reading: keys, appending: [], hasID: false)
@@ -125,7 +125,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         history.append(Transaction(number, began: clock.now, appends: appends))
         let group: Int = (reads + appends)[0] / Self.groupSize
         let home: String? =
-            shape.knowsDatacenters && group % 3 < 2 ? shape.datacenters[group % 3 % shape.datacenters.count] : nil
+            shape.isDatacenterAware && group % 3 < 2 ? shape.datacenters[group % 3 % shape.datacenters.count] : nil
         var (hasAnswer, mayBeApplied): (Bool, Bool) = (false, false)
         for _ in 0..<(hasID ? 3 : 1) where !hasAnswer || client.generator.oneIn(3) {
             switch await send(request(number), in: home, client) {

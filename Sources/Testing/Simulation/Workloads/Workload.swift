@@ -11,7 +11,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     private static let occasional: [WorkloadKind] = [.cancels, .metrics]
 
     /// The weight with which clients pick this kind. It is 0 for schema changes, which one client makes on the side.
-    var lotCount: Int {
+    var weight: Int {
         switch self {
         case .rows, .changes, .transactions, .search: 5
         case .registers, .statics, .expiry, .scans, .columns, .times, .access, .indexes: 3
@@ -41,7 +41,7 @@ package protocol Workload: AnyObject, Sendable {
     /// Reads everything once more after all faults have healed.
     ///
     /// - Returns: whether everything could be read. If not, the call is retried.
-    func lookAgain(_ client: WorkloadClient) async -> Bool
+    func finalRead(_ client: WorkloadClient) async -> Bool
 
     /// Returns the violations in the history.
     func violations() -> [Violation]

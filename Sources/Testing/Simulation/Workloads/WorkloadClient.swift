@@ -114,7 +114,7 @@ package final class WorkloadClient: @unchecked Sendable {
             return .done(result)
         } catch {
             failureCount += 1
-            return WorkloadClient.isRefusal(error) ? .refused("\(error)") : .unknown("\(error)")
+            return WorkloadClient.isRejection(error) ? .refused("\(error)") : .unknown("\(error)")
         }
     }
 
@@ -149,7 +149,7 @@ package final class WorkloadClient: @unchecked Sendable {
     }
 
     /// Whether an error guarantees that the request had no effect.
-    static func isRefusal(_ error: any Error) -> Bool {
+    static func isRejection(_ error: any Error) -> Bool {
         switch error {
         case let error as CQLError:
             switch error {

@@ -14,7 +14,7 @@ package struct ClusterShape: Sendable, Equatable {
         case datacenters
     }
 
-    package struct Place: Sendable, Equatable {
+    package struct NodeLocation: Sendable, Equatable {
         package let datacenter: String
         package let rack: String
 
@@ -25,27 +25,27 @@ package struct ClusterShape: Sendable, Equatable {
     }
 
     /// The location of each node, by index.
-    package let places: [Place]
+    package let locations: [NodeLocation]
     /// The replication factor of each datacenter, ascending by name.
     package let factors: [Factor]
     /// Whether the keyspace uses NetworkTopologyStrategy.
-    package let knowsDatacenters: Bool
+    package let isDatacenterAware: Bool
 
     package struct Factor: Sendable, Equatable {
         package let datacenter: String
         package let count: Int
     }
 
-    init(places: [Place], factors: [Factor], knowsDatacenters: Bool) {
-        self.places = places
+    init(places: [NodeLocation], factors: [Factor], knowsDatacenters: Bool) {
+        self.locations = places
         self.factors = factors
-        self.knowsDatacenters = knowsDatacenters
+        self.isDatacenterAware = knowsDatacenters
     }
 
     /// One datacenter with one rack.
     package init(nodeCount: Int, copyCount: Int) {
         self.init(
-            places: Array(repeating: Place(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
+            places: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
             factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], knowsDatacenters: false)
     }
 
@@ -54,10 +54,10 @@ package struct ClusterShape: Sendable, Equatable {
     /// - Parameter rackCount: the number of racks in each datacenter.
     package init(twoDatacentersOf nodeCount: Int, copyCount: Int, rackCount: Int) {
         let first: Int = (nodeCount + 1) / 2
-        let places: [Place] = (0..<nodeCount).map { node in
+        let places: [NodeLocation] = (0..<nodeCount).map { node in
             let isFirst: Bool = node < first
             let number: Int = isFirst ? node : node - first
-            return Place(datacenter: isFirst ? "dc1" : "dc2", rack: "rack\(number % max(1, rackCount) + 1)")
+            return NodeLocation(datacenter: isFirst ? "dc1" : "dc2", rack: "rack\(number % max(1, rackCount) + 1)")
         }
         self.init(
             places: places,
@@ -95,7 +95,7 @@ package struct ClusterShape: Sendable, Equatable {
         }
     }
 
-    package var nodeCount: Int { places.count }
+    package var nodeCount: Int { locations.count }
 
     /// Picks the nodes that are initially absent, by repeatedly taking the last node of the largest datacenter.
     package func spares(_ count: Int) -> [Int] {
@@ -116,12 +116,12 @@ package struct ClusterShape: Sendable, Equatable {
 
     /// Returns the indexes of a datacenter's nodes.
     package func nodes(in datacenter: String) -> [Int] {
-        places.indices.filter { places[$0].datacenter == datacenter }
+        locations.indices.filter { locations[$0].datacenter == datacenter }
     }
 
     /// The replication map for CREATE KEYSPACE.
     package var replication: String {
-        guard knowsDatacenters else {
+        guard isDatacenterAware else {
             return "{'class': 'SimpleStrategy', 'replication_factor': \(factors.first?.count ?? 1)}"
         }
         let copies: [String] = factors.map { "'\($0.datacenter)': \($0.count)" }
@@ -129,8 +129,8 @@ package struct ClusterShape: Sendable, Equatable {
     }
 
     /// The replication factors in compact form, for reports.
-    package var copies: String {
-        knowsDatacenters
+    package var replicationSummary: String {
+        isDatacenterAware
             ? factors.map { "\($0.datacenter):\($0.count)" }.joined(separator: ",") : "\(factors.first?.count ?? 1)"
     }
 }

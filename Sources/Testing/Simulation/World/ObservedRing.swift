@@ -24,19 +24,19 @@ package struct ObservedRing {
             if !walk.contains(node) { walk.append(node) }
         }
         let chosen: [Int] = shape.factors.flatMap { factor in
-            chooseOnRacks(walk.filter { place(of: $0).datacenter == factor.datacenter }, count: factor.count)
+            chooseOnRacks(walk.filter { location(of: $0).datacenter == factor.datacenter }, count: factor.count)
         }
         return chosen.sorted()
     }
 
-    private func place(of node: Int) -> ClusterShape.Place { shape.places[node - 1] }
+    private func location(of node: Int) -> ClusterShape.NodeLocation { shape.locations[node - 1] }
 
     /// Picks the first nodes of the ring walk, preferring racks that have no replica yet.
     private func chooseOnRacks(_ walk: [Int], count: Int) -> [Int] {
         var racks: [String] = []
         var nodes: [Int] = []
-        for node in walk where nodes.count < count && !racks.contains(place(of: node).rack) {
-            racks.append(place(of: node).rack)
+        for node in walk where nodes.count < count && !racks.contains(location(of: node).rack) {
+            racks.append(location(of: node).rack)
             nodes.append(node)
         }
         for node in walk where nodes.count < count && !nodes.contains(node) { nodes.append(node) }

@@ -16,7 +16,7 @@ package final class SimulatedCluster: @unchecked Sendable {
     /// The faults of internode messages. There are none by default.
     package let unreliability: Unreliability
     /// The periods in which a node or link was faulty, as reported by the code that injects the faults.
-    package private(set) var troubles = TroubleRecord()
+    package private(set) var faultTimeline = FaultTimeline()
     /// Nodes that have not joined the cluster yet, or have left it.
     private var absent: Set<Int> = []
 
@@ -24,20 +24,20 @@ package final class SimulatedCluster: @unchecked Sendable {
     package var present: [Int] { nodes.indices.filter { !absent.contains($0) } }
 
     /// Marks a node as a member, which should be running from now on.
-    func letIn(_ node: Int) {
+    func addMember(_ node: Int) {
         absent.remove(node)
-        noteTrouble()
+        recordMomentaryFault()
     }
 
     /// Marks a node as not being a member.
-    func sendAway(_ node: Int) {
+    func removeMember(_ node: Int) {
         absent.insert(node)
-        noteTrouble()
+        recordMomentaryFault()
     }
 
-    func beginTrouble() { troubles.begin(at: world.nowNanoseconds) }
-    func endTrouble() { troubles.end(at: world.nowNanoseconds) }
-    func noteTrouble() { troubles.note(at: world.nowNanoseconds) }
+    func beginFault() { faultTimeline.begin(at: world.nowNanoseconds) }
+    func endFault() { faultTimeline.end(at: world.nowNanoseconds) }
+    func recordMomentaryFault() { faultTimeline.note(at: world.nowNanoseconds) }
 
     /// - Parameters:
     ///   - shape: the topology. If nil, all nodes are in one datacenter.
@@ -58,7 +58,7 @@ package final class SimulatedCluster: @unchecked Sendable {
                     in: world, name: "node\(number)", shardCount: shardCount, unreliability: unreliability,
                     settings: settings))
         }
-        for (node, place) in zip(nodes, shape?.places ?? []) {
+        for (node, place) in zip(nodes, shape?.locations ?? []) {
             try node.configuration.set("data_center", place.datacenter)
             try node.configuration.set("rack", place.rack)
         }

@@ -19,7 +19,7 @@ extension SimulatedNode {
     }
 
     private static let adminPort: UInt16 = 7_199
-    private static let adminPatienceMilliseconds = 100_000
+    private static let adminTimeoutMilliseconds = 100_000
 
     /// Sends a request and discards the response.
     package func command(
@@ -45,7 +45,7 @@ extension SimulatedNode {
             await call.run(method, path, query, admin)
         }
         var waited = 0
-        while call.answer == nil, call.failure == nil, waited < SimulatedNode.adminPatienceMilliseconds {
+        while call.answer == nil, call.failure == nil, waited < SimulatedNode.adminTimeoutMilliseconds {
             guard running === process else { throw AdminRequestFailure(description: "\(subject): the process ended") }
             let pause: Int = min(200, max(5, waited))
             try await clients.sleep(for: .milliseconds(pause))

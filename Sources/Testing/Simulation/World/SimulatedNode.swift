@@ -25,7 +25,7 @@ package final class SimulatedNode: @unchecked Sendable {
     package private(set) var logLines: [String] = []
     private var node: Node?
     /// Numbers the processes, so that late results from an earlier one can be ignored.
-    private var lifeNumber = 0
+    private var processNumber = 0
 
     private let unreliability: Unreliability
 
@@ -74,7 +74,7 @@ package final class SimulatedNode: @unchecked Sendable {
             } catch { outcome.result = .failure(error) }
         }
         await running.wait()
-        guard life == lifeNumber else { return }
+        guard life == processNumber else { return }
         isChanging = false
         node = try outcome.result?.get()
         isUp = node != nil
@@ -87,7 +87,7 @@ package final class SimulatedNode: @unchecked Sendable {
         let host: Host = machine.host
         let running = host.background.run("stop the node", on: host.loops[0]) { await stopping?.stop() }
         await running.wait()
-        if life == lifeNumber { kill() }
+        if life == processNumber { kill() }
     }
 
     /// Terminates the process, like SIGKILL.
@@ -107,7 +107,7 @@ package final class SimulatedNode: @unchecked Sendable {
     }
 
     /// Flushes the node and compacts some tables with their change logs, in the background.
-    package func tidy(merging tables: [UUID]) {
+    package func flushAndCompact(merging tables: [UUID]) {
         guard let engine = node?.engine, let schema = node?.parts.metadata.current?.schema else { return }
         let logs: [UUID] = schema.sortedKeyspaces.flatMap(\.sortedTables).compactMap {
             (base: TableDefinition) -> UUID? in
@@ -127,16 +127,16 @@ package final class SimulatedNode: @unchecked Sendable {
     /// Runs a ring operation in the node's process and waits for it without a timeout.
     ///
     /// - Throws: any error from `body`, or `CancellationError` if the process terminates first.
-    package func carryOut<Value: Sendable>(
+    package func perform<Value: Sendable>(
         _ body: @escaping @Sendable (Node) async throws -> Value
     ) async throws -> Value {
         guard let running = node else { throw CancellationError() }
         let host: Host = machine.host
-        let life: Int = lifeNumber
+        let life: Int = processNumber
         let work = LoopWork("operate the node", on: host.loops[0], of: host) { try await body(running) }
         let result: Result<Value, any Error>
         do { result = .success(try await work.value()) } catch { result = .failure(error) }
-        guard life == lifeNumber else { throw CancellationError() }
+        guard life == processNumber else { throw CancellationError() }
         return try result.get()
     }
 
@@ -144,15 +144,15 @@ package final class SimulatedNode: @unchecked Sendable {
     package var running: Node? { node }
 
     private func beginLife() -> Int {
-        lifeNumber += 1
+        processNumber += 1
         isUp = false
         isChanging = true
         node = nil
-        return lifeNumber
+        return processNumber
     }
 
     private func end(_ body: () -> Void) {
-        lifeNumber += 1
+        processNumber += 1
         isUp = false
         isChanging = false
         // Kill the process's lanes first, so that none of its code runs while its objects are deallocated.

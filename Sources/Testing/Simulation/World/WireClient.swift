@@ -3,7 +3,7 @@ package import Environment
 package import Primitives
 
 /// One message from a server.
-package struct WireAnswer: Sendable {
+package struct WireResponse: Sendable {
     package let header: FrameHeader
     package let body: [UInt8]
 
@@ -33,15 +33,15 @@ package struct WireAnswer: Sendable {
 package final class WireClient: ConnectionHandler, @unchecked Sendable {
     package struct Closed: Error {}
     package struct NotStarted: Error {
-        package let answer: WireAnswer
+        package let answer: WireResponse
     }
 
     package let version: ProtocolVersion
     /// All received messages in order, including events.
-    package private(set) var answers: [WireAnswer] = []
+    package private(set) var responses: [WireResponse] = []
     package private(set) var isClosed = false
     /// The reason that the received bytes could not be parsed, or nil if they could.
-    package private(set) var confusion: String?
+    package private(set) var parseError: String?
     private let loop: any Loop
     private var connection: (any Connection)?
     private var splitter = FrameSplitter(side: .client, limits: .client)
@@ -66,7 +66,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     /// Sends STARTUP and waits for READY.
     package func start(compression: Compression = .none, options: [String: String] = [:]) async throws {
         send(message(.startup, stream: 0) { $0.writeStartup(compression: compression, options: options) })
-        let answer: WireAnswer = try await next()
+        let answer: WireResponse = try await next()
         guard answer.header.opcode == .ready else { throw NotStarted(answer: answer) }
         splitter.startFraming(version: version, compression: compression)
         frames.startFraming(version: version, compression: compression)
@@ -109,7 +109,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
 
     /// Sends a query and waits for its response, which must be the next message.
     package func query(_ text: String, stream: Int16 = 0, options: QueryOptions = QueryOptions()) async throws
-        -> WireAnswer
+        -> WireResponse
     {
         let version: ProtocolVersion = self.version
         send(message(.query, stream: stream) { $0.writeQuery(text, options: options, version: version) })
@@ -120,7 +120,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     package func prepare(_ text: String) async throws -> PreparedResult {
         let version: ProtocolVersion = self.version
         send(message(.prepare, stream: 0) { $0.writePrepare(text, version: version) })
-        let answer: WireAnswer = try await next()
+        let answer: WireResponse = try await next()
         guard case .prepared(let result) = try answer.decoded() else { throw NotStarted(answer: answer) }
         return result
     }
@@ -149,19 +149,19 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     /// Returns the next response.
     ///
     /// - Throws: `Closed` if the connection closes first.
-    package func next() async throws -> WireAnswer {
+    package func next() async throws -> WireResponse {
         try await next(1)[0]
     }
 
     /// Returns the next `count` responses.
     ///
     /// - Throws: `Closed` if the connection closes first.
-    package func next(_ count: Int) async throws -> [WireAnswer] {
+    package func next(_ count: Int) async throws -> [WireResponse] {
         let end: Int = taken + count
-        await wait { [unowned self] in answers.count >= end || isClosed }
-        guard answers.count >= end else { throw Closed() }
+        await wait { [unowned self] in responses.count >= end || isClosed }
+        guard responses.count >= end else { throw Closed() }
         defer { taken = end }
-        return Array(answers[taken..<end])
+        return Array(responses[taken..<end])
     }
 
     /// Returns when the connection has closed.
@@ -188,14 +188,14 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
 
     package func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         var used = 0
-        while confusion == nil {
+        while parseError == nil {
             switch splitter.next(UnsafeRawBufferPointer(rebasing: bytes[used...])) {
             case .envelope(let envelope, let consumed):
-                answers.append(WireAnswer(header: envelope.header, body: [UInt8](envelope.body)))
+                responses.append(WireResponse(header: envelope.header, body: [UInt8](envelope.body)))
                 used += consumed
             case .needMore(let consumed): return used + consumed
-            case .rejected(let fault, _, _), .broken(let fault, _): confusion = fault.error.message
-            case .unsupportedVersion(let server): confusion = "an answer of version \(server.number)"
+            case .rejected(let fault, _, _), .broken(let fault, _): parseError = fault.error.message
+            case .unsupportedVersion(let server): parseError = "an answer of version \(server.number)"
             }
             // The framing changes after READY. `start` switches it before any further request is sent.
             wake()

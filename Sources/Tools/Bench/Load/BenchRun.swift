@@ -16,8 +16,8 @@ package struct BenchRun: Sendable {
 
     private let plans: [BenchPlan]
     private let host: Host
-    private let clocks: @Sendable ([SocketAddress]) -> ProcessorClocks
-    private let tell: @Sendable (String) -> Void
+    private let clocks: @Sendable ([SocketAddress]) -> CPUClocks
+    private let logProgress: @Sendable (String) -> Void
     private let stop: BenchStop
 
     /// - Parameters:
@@ -26,14 +26,14 @@ package struct BenchRun: Sendable {
     ///   - stop: ends the measurement early.
     ///   - tell: receives progress lines.
     package init(
-        _ plans: [BenchPlan], on host: Host, clocks: @escaping @Sendable ([SocketAddress]) -> ProcessorClocks,
+        _ plans: [BenchPlan], on host: Host, clocks: @escaping @Sendable ([SocketAddress]) -> CPUClocks,
         stop: BenchStop = BenchStop(), tell: @escaping @Sendable (String) -> Void
     ) {
         self.plans = plans
         self.host = host
         self.clocks = clocks
         self.stop = stop
-        self.tell = tell
+        self.logProgress = tell
     }
 
     /// Returns a report for each cluster and level.
@@ -43,7 +43,7 @@ package struct BenchRun: Sendable {
         var sites: [LoadSite] = []
         for plan in plans {
             try plan.validate(clusterCount: plans.count)
-            sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, tell: tell) })
+            sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, tell: logProgress) })
         }
         let differences: [String] = BenchWarnings.differences(sites.map(\.setup))
         var variants: [Variant] = []
@@ -56,7 +56,7 @@ package struct BenchRun: Sendable {
                 reports[index].verified = try await variant.phase.readBack(variant.checkers, after: found)
             }
             if variant.phase.plan.workload == .bank {
-                tell("checking the total")
+                logProgress("checking the total")
                 reports[index].total = await BankWorkload.audit(variant.phase.plan, on: host, stop: stop)
             }
             let report: BenchReport = reports[index]
@@ -77,12 +77,12 @@ package struct BenchRun: Sendable {
     }
 
     private func prepare(_ site: LoadSite, _ plan: BenchPlan, warnings: [String]) async throws -> [Variant] {
-        if site.isTokenAware { tell(try await site.group.routing(host.time)) }
-        let clocks: ProcessorClocks = clocks(site.targets.map(\.address))
+        if site.isTokenAware { logProgress(try await site.group.routing(host.time)) }
+        let clocks: CPUClocks = clocks(site.targets.map(\.address))
         let all: [String] =
             warnings + site.warnings + clocks.warnings + BenchWarnings.ignoredOptions(plan)
             + BenchWarnings.ofSetup(site.setup, plan)
-        for warning in all where !plan.showsStressLines { tell("warning: \(warning)") }
+        for warning in all where !plan.showsStressLines { logProgress("warning: \(warning)") }
         var variants: [Variant] = []
         let turns: TurnCounter = TurnCounter()
         for level in plan.levels {
@@ -95,7 +95,7 @@ package struct BenchRun: Sendable {
             ).bind()
             let phase: LoadPhase = LoadPhase(
                 name: names.joined(separator: " "), site: site, bound: bound, plan: own, host: host, clocks: clocks,
-                stop: stop, tell: tell, turns: turns)
+                stop: stop, logProgress: logProgress, turns: turns)
             variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: all))
         }
         if site.workload.needsRows, plan.isPreloading { try await preload(&variants, site.setup) }
@@ -112,7 +112,7 @@ package struct BenchRun: Sendable {
                 if variants[index].checkers.isEmpty { return }
             } catch let error as BenchError {
                 failureCount += 1
-                if failureCount == variants.count || stop.isWanted { throw error }
+                if failureCount == variants.count || stop.isRequested { throw error }
                 variants[index].warnings.append("The preload failed at this level: \(error)")
             }
         }
@@ -120,28 +120,28 @@ package struct BenchRun: Sendable {
 
     private func measure(_ variants: [Variant]) async throws -> [BenchReport] {
         let plan: BenchPlan = plans[0]
-        if plan.warmup > .zero { tell("warming up") }
+        if plan.warmup > .zero { logProgress("warming up") }
         var measured: [LoadMeasurement] = variants.map { _ in LoadMeasurement() }
-        for (index, variant) in variants.enumerated() where plan.warmup > .zero && !stop.isWanted {
+        for (index, variant) in variants.enumerated() where plan.warmup > .zero && !stop.isRequested {
             let warmup: BenchReport = try await variant.phase.run(
                 .duration(plan.warmup), rate: plan.rate, variant.checkers)
             // A later write can hide a bad row permanently.
             if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
         }
         for site in variants.map(\.phase.site) {
-            for text in site.workload.truncations where !stop.isWanted {
+            for text in site.workload.truncations where !stop.isRequested {
                 _ = try await explainingErrors(plan) { try await site.control.query(text) }
             }
         }
         if let objective = plan.objective {
             var search: RateSearch = RateSearch(
-                phase: variants[0].phase, objective: objective, tell: tell, findings: measured[0].counts.findings)
+                phase: variants[0].phase, objective: objective, logProgress: logProgress, findings: measured[0].counts.findings)
             return [try await search.run(plan.extent, variants[0].checkers)]
         }
         for (index, extent) in ComparisonSchedule.turns(of: plan.extent, runCount: variants.count) {
             try await variants[index].phase.measure(
                 extent, rate: plan.rate, variants[index].checkers, isShown: true, into: &measured[index])
-            if stop.isWanted { break }
+            if stop.isRequested { break }
         }
         return zip(variants, measured).map { $0.phase.report($1, rate: plan.rate) }
     }
@@ -154,7 +154,7 @@ package struct BenchRun: Sendable {
         let control: CQLConnection = try await ClusterSurvey.connect(plan, on: host).control
         defer { control.close() }
         let schema: LoadSchema = LoadSchema(plan: plan, control: control)
-        if let warning = try await schema.disableSnapshot(site.workload, host.time) { tell("warning: \(warning)") }
+        if let warning = try await schema.disableSnapshot(site.workload, host.time) { logProgress("warning: \(warning)") }
         try await schema.drop(site.workload)
     }
 
@@ -170,7 +170,7 @@ package struct BenchRun: Sendable {
             throw BenchError("\(cluster)The server requires authentication", wantsLogin: true)
         } catch let error as ClientError {
             // With several nodes, the error may come from any of them.
-            throw BenchError((plan.others.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
+            throw BenchError((plan.otherTargets.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
         }
     }
 }

@@ -8,7 +8,7 @@ package final class BenchStop: Sendable {
     package init() {}
 
     /// - Returns: true if a stop was already requested. A second request means that the user does not want to wait.
-    package func want() -> Bool {
+    package func request() -> Bool {
         count.withLock { count in
             count += 1
             return count > 1
@@ -19,5 +19,5 @@ package final class BenchStop: Sendable {
     func timeOut() { timedOut.withLock { $0 = true } }
 
     var hasTimedOut: Bool { timedOut.withLock { $0 } }
-    package var isWanted: Bool { hasTimedOut || count.withLock { $0 > 0 } }
+    package var isRequested: Bool { hasTimedOut || count.withLock { $0 > 0 } }
 }

@@ -24,7 +24,7 @@ struct ClusterSurvey {
         options.compression = plan.compression
         options.driverName = "martlet bench"
         var targets: [LoadTarget] = []
-        for (name, port) in [(plan.host, plan.port)] + plan.others {
+        for (name, port) in [(plan.host, plan.port)] + plan.otherTargets {
             targets.append(try await LoadTarget.find(name, port, plan.security, on: host))
         }
         var failure: ClientError = .noHosts
@@ -52,7 +52,7 @@ struct ClusterSurvey {
         setup.dataCenter = (plan.isTokenAware ? plan.dataCenter : nil) ?? own ?? ""
         if plan.isTokenAware {
             routes = RouteTable(topology, keyspace: workload.keyspace, targets: try await discover(topology))
-            if !control.version.namesKeyMarkers {
+            if !control.version.reportsKeyIndexes {
                 warnings.append("Requests are not routed to replicas: that requires protocol version 4 or later.")
             }
         } else {
@@ -125,7 +125,7 @@ struct ClusterSurvey {
 
 extension ProtocolVersion {
     /// Whether a prepared statement specifies which of its markers form the partition key.
-    var namesKeyMarkers: Bool { rawValue >= 4 }
+    var reportsKeyIndexes: Bool { rawValue >= 4 }
 }
 
 extension ClientError {

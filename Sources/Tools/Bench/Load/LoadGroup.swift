@@ -30,7 +30,7 @@ struct LoadGroup: Sendable {
         // One loop at a time: a node assigns connections to shards round-robin, so each loop reaches all shards.
         for index in loops.indices.flatMap({ stride(from: $0, to: count, by: loops.count) }) {
             let place: Int = index % loops.count
-            let made = MadeLane()
+            let made = LaneBox()
             // Each loop continues where the previous one stopped, so that the nodes get equal shares.
             let target: Int = lanes.count % targets.count
             _ = try await PipelinedConnection.connect(
@@ -50,14 +50,14 @@ struct LoadGroup: Sendable {
     }
 
     /// Passes a connection out of the event loop that created it.
-    private final class MadeLane: Sendable {
+    private final class LaneBox: Sendable {
         let value = Mutex<LoadLane?>(nil)
     }
 
     /// Describes the routing. Waits up to two seconds for the nodes to report each connection's shard.
     func routing(_ time: any TimeSource) async throws -> String {
         let end: UInt64 = time.monotonicNanoseconds &+ 2_000_000_000
-        var reach = ShardReach(threadCount: workers.count)
+        var reach = ShardCoverage(threadCount: workers.count)
         for (lane, loop) in lanes {
             while await loop.value({ lane.awaitsShard }), time.monotonicNanoseconds < end {
                 try await time.sleep(for: .milliseconds(1))
@@ -65,7 +65,7 @@ struct LoadGroup: Sendable {
             let (target, shard): (Int, ConnectionShard?) = await loop.value { (lane.target, lane.shard) }
             reach.add(node: target, shard, thread: loop.index)
         }
-        return reach.words
+        return reach.summary
     }
 
     /// Returns the number of closed connections by target index.
@@ -91,9 +91,9 @@ struct LoadGroup: Sendable {
     }
 
     /// Returns and clears the targets that have responded with UNPREPARED.
-    func takeForgetfulTargets() async -> Set<Int> {
+    func takeUnpreparedTargets() async -> Set<Int> {
         var found: Set<Int> = []
-        for worker in workers { found.formUnion(await worker.loop.value { worker.takeForgetfulTargets() }) }
+        for worker in workers { found.formUnion(await worker.loop.value { worker.takeUnpreparedTargets() }) }
         return found
     }
 

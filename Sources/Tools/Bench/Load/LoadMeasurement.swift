@@ -9,11 +9,11 @@ struct LoadMeasurement {
     var backlog: Int = 0
     /// The targets that could not be reconnected before a turn.
     var lostTargets: Set<Int> = []
-    private(set) var used: TimeUsed = TimeUsed(elapsedNanoseconds: 0)
+    private(set) var used: ResourceUsage = ResourceUsage(elapsedNanoseconds: 0)
 
     var seconds: Double { Double(used.elapsedNanoseconds) / 1e9 }
 
-    mutating func add(_ turn: TimeUsed) {
+    mutating func add(_ turn: ResourceUsage) {
         used.elapsedNanoseconds += turn.elapsedNanoseconds
         if let more = turn.serverNanoseconds { used.serverNanoseconds = (used.serverNanoseconds ?? 0) + more }
         if let more = turn.clientNanoseconds { used.clientNanoseconds = (used.clientNanoseconds ?? 0) + more }

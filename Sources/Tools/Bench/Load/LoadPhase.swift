@@ -13,13 +13,13 @@ final class TurnCounter: Sendable {
 /// Runs the phases of a benchmark: preload, warm-up, measurement and read-back.
 struct LoadPhase: Sendable {
     /// How long to wait for outstanding responses at the end.
-    private static let drainLimit: Duration = .seconds(10)
+    private static let drainTimeout: Duration = .seconds(10)
     /// How often to check whether the load has finished.
     private static let pollInterval: Duration = .milliseconds(20)
     /// A node that is silent this long is unlikely to return soon. Earlier measurements are kept.
     private static let silenceLimit: UInt64 = 20_000_000_000
     /// The benchmark aborts if this many requests fail before any succeeds.
-    private static let hopelessErrorCount = 1_000
+    private static let abortErrorCount = 1_000
 
     /// What distinguishes the run in a comparison; empty otherwise.
     let name: String
@@ -27,9 +27,9 @@ struct LoadPhase: Sendable {
     let bound: BoundWorkload
     let plan: BenchPlan
     let host: Host
-    let clocks: ProcessorClocks
+    let clocks: CPUClocks
     let stop: BenchStop
-    let tell: @Sendable (String) -> Void
+    let logProgress: @Sendable (String) -> Void
     let turns: TurnCounter
 
     private var workerCount: Int { site.group.workerCount }
@@ -51,15 +51,15 @@ struct LoadPhase: Sendable {
 
     /// Writes every row once.
     func fill(_ checkers: [RowChecker]) async throws {
-        guard let filling = bound.filling else { return }
-        tell("writing \(partitionCount) \(site.workload.shape.isSingle ? "rows" : "partitions")")
+        guard let filling = bound.preloadOperation else { return }
+        logProgress("writing \(partitionCount) \(site.workload.shape.isSingle ? "rows" : "partitions")")
         let (count, workers): (Int, Int) = (partitionCount, workerCount)
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [filling],
                 sequence: RequestSequence(inTurnFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
                 inFlight: plan.inFlight, remainingCount: count / workers + (index < count % workers ? 1 : 0))
-            load.isFilling = true
+            load.isPreload = true
             load.routes = site.routes
             load.checker = checkers.isEmpty ? nil : checkers[index]
             return load
@@ -74,7 +74,7 @@ struct LoadPhase: Sendable {
                 counts.add(more)
                 checkedAt = host.time.monotonicNanoseconds
             }
-            if stop.isWanted { throw BenchError("Stopped before anything was measured.") }
+            if stop.isRequested { throw BenchError("Stopped before anything was measured.") }
             // The rows that were in flight would be missing.
             if await !site.group.brokenTargets().isEmpty { site.group.stop() }
         }
@@ -86,18 +86,18 @@ struct LoadPhase: Sendable {
     }
 
     /// Reads back all acknowledged rows and checks that they exist.
-    func readBack(_ checkers: [RowChecker], after earlier: Findings) async throws -> Findings {
-        guard let read = bound.checking else { return earlier }
-        tell("reading all rows back")
-        var findings: Findings = Findings()
+    func readBack(_ checkers: [RowChecker], after earlier: VerificationCounts) async throws -> VerificationCounts {
+        guard let read = bound.verifyOperation else { return earlier }
+        logProgress("reading all rows back")
+        var findings: VerificationCounts = VerificationCounts()
         let rowCount: Int = checkers.reduce(0) { $0 + $1.rowCount }
-        await site.mend()
+        await site.restoreConnections()
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [read],
                 sequence: RequestSequence(inTurnFrom: index, step: workerCount, seed: 0),
                 inFlight: plan.inFlight, remainingCount: checkers[index].rowCount)
-            load.isSweep = true
+            load.isReadBack = true
             load.routes = site.routes
             load.checker = checkers[index]
             return load
@@ -109,9 +109,9 @@ struct LoadPhase: Sendable {
             findings.add(counts.findings)
             let now: UInt64 = host.time.monotonicNanoseconds
             if counts.completedCount > 0 { answered = now }
-            let isHopeless: Bool = await site.group.hasStrandedWorker() && stop.isWanted
+            let isHopeless: Bool = await site.group.hasStrandedWorker() && stop.isRequested
             if isHopeless || now &- answered >= LoadPhase.silenceLimit { site.group.abandon() }
-            await site.mend()
+            await site.restoreConnections()
         }
         findings.add(await site.group.takeCounts().findings)
         findings.unreadCount = rowCount - findings.checkedCount - findings.skippedCount
@@ -141,10 +141,10 @@ struct LoadPhase: Sendable {
         }
         report.series = measured.series
         report.histogramLog = measured.histogramLines
-        report.wasStopped = stop.isWanted
+        report.wasStopped = stop.isRequested
         if stop.hasTimedOut {
             report.isIncomplete = !plan.ignoresErrors
-        } else if stop.isWanted, case .requests(let count) = plan.extent,
+        } else if stop.isRequested, case .requests(let count) = plan.extent,
             report.requestCount + report.errorCount < count
         {
             report.isIncomplete = true
@@ -158,7 +158,7 @@ struct LoadPhase: Sendable {
         _ extent: BenchPlan.Extent, rate: Double?, _ checkers: [RowChecker], isShown: Bool,
         into measured: inout LoadMeasurement
     ) async throws {
-        await site.mend()
+        await site.restoreConnections()
         measured.lostTargets.formUnion(await site.group.brokenTargets().keys)
         var clock: PhaseClock = PhaseClock(host.time, clocks)
         let seed: UInt64 = scattered(scattered(plan.seed ?? clock.startNanoseconds) &+ turns.next())
@@ -166,12 +166,12 @@ struct LoadPhase: Sendable {
             load(
                 index, extent, rate: rate, seed: seed, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
-        var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
+        var seconds = SampleClock(clock, offsetSeconds: measured.seconds)
         var answeredAt: UInt64 = clock.startNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
             let elapsed: Duration = clock.elapsed
-            var isOver: Bool = stop.isWanted
+            var isOver: Bool = stop.isRequested
             if case .duration(let limit) = extent, elapsed >= limit { isOver = true }
             if case .steady(let error, let range) = extent {
                 let series: [BenchReport.Sample] = measured.series
@@ -182,16 +182,16 @@ struct LoadPhase: Sendable {
             if isOver { break }
             let now: UInt64 = host.time.monotonicNanoseconds
             guard now &- seconds.startNanoseconds >= 1_000_000_000 else { continue }
-            await site.mend()
+            await site.restoreConnections()
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
             if counts.hasProgress || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
-            if now &- answeredAt >= LoadPhase.silenceLimit + pause(rate, extent, after: elapsed) { stop.timeOut() }
+            if now &- answeredAt >= LoadPhase.silenceLimit + requestInterval(rate, extent, after: elapsed) { stop.timeOut() }
             measured.counts.add(counts)
             measured.histogramLines += histogramLines(counts, seconds.interval(clock))
             measured.series.append(seconds.end(counts, clock))
             if isShown { show(counts, measured.counts, measured.series, plan.extent) }
-            try checkHope(measured.counts)
+            try abortIfAllFail(measured.counts)
         }
         let (rest, end): (LoadCounts, UInt64) = try await drain(progress, finishesBatches: isShown)
         if end > seconds.startNanoseconds { clock.endNanoseconds = end }
@@ -208,7 +208,7 @@ struct LoadPhase: Sendable {
     }
 
     /// Returns the nanoseconds between requests at the current rate, during which no response is expected.
-    private func pause(_ rate: Double?, _ extent: BenchPlan.Extent, after elapsed: Duration) -> UInt64 {
+    private func requestInterval(_ rate: Double?, _ extent: BenchPlan.Extent, after elapsed: Duration) -> UInt64 {
         guard let rate else { return 0 }
         guard let last = plan.lastRate, case .duration(let length) = extent else { return UInt64(1e9 / rate) }
         let current: Double = max(min(rate, last), rate + (last - rate) * (elapsed / length))
@@ -234,9 +234,9 @@ struct LoadPhase: Sendable {
             let now: UInt64 = host.time.monotonicNanoseconds
             if counts.completedCount > 0 { end = now }
             // The next part of a split batch has only just been sent.
-            if finishesBatches, counts.batchPartCount > 0, !stop.isWanted { waitStart = now }
+            if finishesBatches, counts.batchPartCount > 0, !stop.isRequested { waitStart = now }
             rest.add(counts)
-            if Duration.nanoseconds(now &- waitStart) >= LoadPhase.drainLimit { site.group.abandon() }
+            if Duration.nanoseconds(now &- waitStart) >= LoadPhase.drainTimeout { site.group.abandon() }
         } while !isDone
         // The poll notices the end late, which would lower the throughput of a short run.
         return (rest, min(end, progress.endNanoseconds))
@@ -248,13 +248,13 @@ struct LoadPhase: Sendable {
     ) {
         guard let last = series.last else { return }
         guard plan.showsStressLines else {
-            let left: Double? = left(of: extent, total.completedCount, after: last.seconds)
-            return tell(
+            let left: Double? = remainingSeconds(of: extent, total.completedCount, after: last.seconds)
+            return logProgress(
                 ProgressLine.text(last, errorCount: counts.errorCount, left: left) + (name.isEmpty ? "" : "  " + name))
         }
-        if series.count == 1 { tell(StressText.head) }
+        if series.count == 1 { logProgress(StressText.head) }
         let before: Double = series.dropLast().last?.seconds ?? 0
-        tell(
+        logProgress(
             StressText.progress(
                 counts, total: total, seconds: last.seconds - before, elapsed: last.seconds,
                 error: LoadPhase.standardError(series)))
@@ -284,7 +284,7 @@ struct LoadPhase: Sendable {
     }
 
     /// Estimates the seconds until the end of a phase, or returns nil if that is unknown.
-    private func left(of extent: BenchPlan.Extent, _ doneCount: Int, after seconds: Double) -> Double? {
+    private func remainingSeconds(of extent: BenchPlan.Extent, _ doneCount: Int, after seconds: Double) -> Double? {
         switch extent {
         case .duration(let whole): max(0, whole / .seconds(1) - seconds)
         case .requests(let count): doneCount > 0 ? Double(count - doneCount) * seconds / Double(doneCount) : nil
@@ -304,7 +304,7 @@ struct LoadPhase: Sendable {
             inFlight: plan.inFlight,
             remainingCount: remaining)
         load.concurrency = plan.concurrency
-        if case .inTurn(_, let wraps) = site.workload.population { load.wraps = wraps }
+        if case .sequential(_, let wraps) = site.workload.population { load.wraps = wraps }
         if let distances = plan.lookback, let insert = plan.insertIndex, remaining > 0 {
             // Reads do not use up the rows of a sequence that does not wrap.
             load.lookback = ReadLookback(distances, insert: insert)
@@ -319,7 +319,7 @@ struct LoadPhase: Sendable {
             var offset: UInt64 = UInt64(Double(index) * 1e9 / max(rate, plan.lastRate ?? rate))
             // A counted run ends with its last response, so it would be one interval short and exceed its rate.
             if case .requests = extent { offset += UInt64(1e9 / rate) }
-            load.pace = Pace(startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)
+            load.schedule = RequestSchedule(startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)
         }
         load.routes = site.routes
         load.checker = checker
@@ -331,7 +331,7 @@ struct LoadPhase: Sendable {
         let shares: [Double] = site.workload.operations.map(\.share)
         switch site.workload.population {
         case .drawn(let distribution): return RequestSequence(drawing: distribution, shares: shares, seed: seed)
-        case .inTurn(let range, let wraps):
+        case .sequential(let range, let wraps):
             let (first, end): (Int, Int) = (Int(range.lowerBound), Int(range.upperBound) + 1)
             if !wraps { remaining = min(remaining, max(0, (end - first - index + workerCount - 1) / workerCount)) }
             return RequestSequence(
@@ -343,10 +343,10 @@ struct LoadPhase: Sendable {
         }
     }
 
-    private func checkHope(_ counts: LoadCounts) throws(BenchError) {
+    private func abortIfAllFail(_ counts: LoadCounts) throws(BenchError) {
         // In a comparison, a level that always fails is a result. Failed validations get their advice from the report.
         guard name.isEmpty, !plan.ignoresErrors, counts.errorsByKind[.validation] == nil, counts.completedCount == 0,
-            counts.errorCount >= LoadPhase.hopelessErrorCount,
+            counts.errorCount >= LoadPhase.abortErrorCount,
             let words = counts.errorMessages.max(by: { $0.value < $1.value })?.key
         else { return }
         throw BenchError("Every request fails: \(words)")

@@ -26,10 +26,10 @@ struct LoadSchema: Sendable {
         let workload = try WorkloadPlan(standard: plan)
         try await checkOwnership(workload)
         // If the table exists, skip the schema change, which would require a majority of nodes.
-        if let text = workload.filling?.statements.first?.text, (try? await control.prepare(text)) != nil {
+        if let text = workload.preloadOperation?.statements.first?.text, (try? await control.prepare(text)) != nil {
             return workload
         }
-        try await checkNeighbours()
+        try await checkForOtherTables()
         for statement in workload.schema { _ = try await control.query(statement) }
         return workload
     }
@@ -61,7 +61,7 @@ struct LoadSchema: Sendable {
 
     /// Rejects an application's table that only shares its name, such as `people`, with the workload's.
     private func checkOwnership(_ workload: WorkloadPlan) async throws {
-        guard [.wide, .series, .counter, .conditional, .bank, .index].contains(plan.workload), !plan.joinsOthers,
+        guard [.wide, .series, .counter, .conditional, .bank, .index].contains(plan.workload), !plan.allowsOtherTables,
             try await tables(workload.keyspace).contains(workload.table)
         else { return }
         let definitions: String = workload.schema.joined().replacing("(", with: " ")
@@ -74,8 +74,8 @@ struct LoadSchema: Sendable {
     }
 
     /// Rejects a keyspace that contains application tables, unless `--join-others` is given.
-    private func checkNeighbours() async throws {
-        guard !plan.joinsOthers, let other = try await tables(plan.keyspace).first(where: { !WorkloadPlan.isOwn($0) })
+    private func checkForOtherTables() async throws {
+        guard !plan.allowsOtherTables, let other = try await tables(plan.keyspace).first(where: { !WorkloadPlan.isBenchmarkTable($0) })
         else { return }
         throw BenchError(
             "The keyspace \(plan.keyspace) contains non-benchmark tables, such as \(other). Use --join-others "

@@ -32,9 +32,9 @@ struct LoadSite: Sendable {
                 tell(warning)
             }
         }
-        let checking: OperationPlan? = plan.isVerified ? workload.checking : nil
+        let checking: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil
         let all: [OperationPlan?] =
-            workload.operations + workload.operations.flatMap(\.following) + [workload.filling, checking]
+            workload.operations + workload.operations.flatMap(\.following) + [workload.preloadOperation, checking]
         let texts: [String] = all.compactMap { $0 }.flatMap { operation in
             [workload.useStatement(for: operation)].compactMap { $0 } + operation.statements.map(\.text)
         }
@@ -49,7 +49,7 @@ struct LoadSite: Sendable {
     }
 
     var version: ProtocolVersion { control.version }
-    var isTokenAware: Bool { routes != nil && version.namesKeyMarkers }
+    var isTokenAware: Bool { routes != nil && version.reportsKeyIndexes }
 
     /// Returns the number of partitions. With verification, it is rounded up so that the workers get equal shares.
     func partitionCount(_ plan: BenchPlan) -> Int {
@@ -72,8 +72,8 @@ struct LoadSite: Sendable {
 
     /// Reopens lost connections to their original node, so that a restarted node gets its share again. Prepares the
     /// statements again on nodes that responded with UNPREPARED.
-    func mend() async {
-        for place in await group.takeForgetfulTargets().sorted() {
+    func restoreConnections() async {
+        for place in await group.takeUnpreparedTargets().sorted() {
             do {
                 try await LoadSite.prepare(texts, at: targets[place], self.options, host)
             } catch {

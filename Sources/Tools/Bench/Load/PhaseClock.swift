@@ -2,7 +2,7 @@ import Environment
 import LoadGeneration
 
 /// Sources of the server's and the client's CPU time in nanoseconds, where available.
-package struct ProcessorClocks: Sendable {
+package struct CPUClocks: Sendable {
     /// Nil if the server is not a process on this machine.
     package var server: (@Sendable () -> UInt64?)?
     /// The processes that `server` counts at the start.
@@ -27,12 +27,12 @@ struct PhaseClock {
     /// Nil while the phase runs.
     var endNanoseconds: UInt64?
     private let time: any TimeSource
-    private let clocks: ProcessorClocks
+    private let clocks: CPUClocks
     private let server: UInt64?
     private let client: UInt64?
     private let devices: DeviceCounters?
 
-    init(_ time: any TimeSource, _ clocks: ProcessorClocks) {
+    init(_ time: any TimeSource, _ clocks: CPUClocks) {
         self.time = time
         self.clocks = clocks
         self.server = clocks.server?()
@@ -43,14 +43,14 @@ struct PhaseClock {
     }
 
     /// The CPU time that the server and the client have used so far.
-    var processors: (server: UInt64?, client: UInt64?) { (clocks.server?(), clocks.client?()) }
+    var cpuTimes: (server: UInt64?, client: UInt64?) { (clocks.server?(), clocks.client?()) }
     var now: UInt64 { endNanoseconds ?? time.monotonicNanoseconds }
 
     var elapsed: Duration { .nanoseconds(Int64(clamping: time.monotonicNanoseconds &- startNanoseconds)) }
 
-    func end() -> TimeUsed {
+    func end() -> ResourceUsage {
         let elapsed: UInt64 = now &- startNanoseconds
-        var used = TimeUsed(
+        var used = ResourceUsage(
             elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(server, clocks.server?()),
             clientNanoseconds: PhaseClock.difference(client, clocks.client?()))
         if let devices, let now = clocks.devices?() {
@@ -66,16 +66,16 @@ struct PhaseClock {
 }
 
 /// The clock readings at the start of a one-second sampling interval.
-struct SecondClock {
+struct SampleClock {
     private(set) var startNanoseconds: UInt64
-    private var processors: (server: UInt64?, client: UInt64?)
+    private var cpuTimes: (server: UInt64?, client: UInt64?)
     /// The duration of the run's earlier turns.
     private let offsetSeconds: Double
 
     init(_ clock: PhaseClock, offsetSeconds: Double) {
         self.offsetSeconds = offsetSeconds
         self.startNanoseconds = clock.startNanoseconds
-        self.processors = clock.processors
+        self.cpuTimes = clock.cpuTimes
     }
 
     /// Returns the current interval so far. Its start is in seconds since 1970.
@@ -89,18 +89,18 @@ struct SecondClock {
     /// Returns the sample for the current interval and starts the next one.
     mutating func end(_ counts: LoadCounts, _ clock: PhaseClock) -> BenchReport.Sample {
         let now: UInt64 = clock.now
-        let used: (server: UInt64?, client: UInt64?) = clock.processors
+        let used: (server: UInt64?, client: UInt64?) = clock.cpuTimes
         let length = Double(max(1, now &- startNanoseconds))
         func share(_ before: UInt64?, _ after: UInt64?) -> Double? {
             PhaseClock.difference(before, after).map { Double($0) / length }
         }
-        defer { (startNanoseconds, processors) = (now, used) }
+        defer { (startNanoseconds, cpuTimes) = (now, used) }
         return BenchReport.Sample(
             seconds: offsetSeconds + Double(now &- clock.startNanoseconds) / 1e9,
             requestsPerSecond: Double(counts.completedCount) * 1e9 / length,
             errorsPerSecond: Double(counts.errorCount) * 1e9 / length,
             latencies: BenchReport.Latencies(counts.allLatencies),
-            serverProcessors: share(processors.server, used.server),
-            clientProcessors: share(processors.client, used.client))
+            serverProcessors: share(cpuTimes.server, used.server),
+            clientProcessors: share(cpuTimes.client, used.client))
     }
 }

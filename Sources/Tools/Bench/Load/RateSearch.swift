@@ -11,34 +11,34 @@ struct RateSearch {
 
     let phase: LoadPhase
     let objective: LatencyObjective
-    let tell: @Sendable (String) -> Void
+    let logProgress: @Sendable (String) -> Void
     /// Verification failures from trials that are not reported.
-    var findings: Findings
+    var findings: VerificationCounts
 
     mutating func run(_ extent: BenchPlan.Extent, _ checkers: [RowChecker]) async throws -> BenchReport {
-        tell("searching for the highest rate with \(objective)")
+        logProgress("searching for the highest rate with \(objective)")
         let peak: Double = try await attempt(nil, checkers).requestsPerSecond
         guard peak > 0 else { throw BenchError("No request received a response.") }
         var (held, failed): (Double, Double) = (0, peak)
-        while failed - held > peak * Self.precision, !phase.stop.isWanted {
+        while failed - held > peak * Self.precision, !phase.stop.isRequested {
             let rate: Double = (held + failed) / 2
             // Retry once: a transient stall of the machine is not the server's limit.
             var isHeld: Bool = try await holds(rate, checkers)
-            if !isHeld, !phase.stop.isWanted { isHeld = try await holds(rate, checkers) }
+            if !isHeld, !phase.stop.isRequested { isHeld = try await holds(rate, checkers) }
             if isHeld { held = rate } else { failed = rate }
         }
         // A rate that passed a short trial must also hold for the full measurement.
-        while held > peak * Self.precision / 2, !phase.stop.isWanted {
+        while held > peak * Self.precision / 2, !phase.stop.isRequested {
             var report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
-            if phase.stop.isWanted || isGood(report) {
+            if phase.stop.isRequested || meetsObjective(report) {
                 report.verified?.add(findings)
                 return report
             }
             keepFindings(of: report)
-            tell("not sustainable: trying a lower rate")
+            logProgress("not sustainable: trying a lower rate")
             (failed, held) = (held, held * 0.95)
         }
-        if phase.stop.isWanted {
+        if phase.stop.isRequested {
             throw BenchError(
                 "The search ended without a result: it was interrupted, or no request succeeded for too long.")
         }
@@ -58,15 +58,15 @@ struct RateSearch {
 
     private mutating func holds(_ rate: Double, _ checkers: [RowChecker]) async throws -> Bool {
         let report: BenchReport = try await attempt(rate, checkers)
-        if phase.stop.isWanted { return false }
-        let isGood: Bool = isGood(report)
+        if phase.stop.isRequested { return false }
+        let isGood: Bool = meetsObjective(report)
         let latency: String = DecimalText.of(report.latencies.percentile99 / 1_000, places: 2)
-        tell("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isGood ? "met" : "missed")")
+        logProgress("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isGood ? "met" : "missed")")
         return isGood
     }
 
     /// Failed or unsent requests also violate the objective.
-    private func isGood(_ report: BenchReport) -> Bool {
+    private func meetsObjective(_ report: BenchReport) -> Bool {
         report.errorCount == 0 && Double(report.backlog) < 0.01 * Double(max(1, report.requestCount))
             && objective.holds { report.latency(at: $0) }
     }

@@ -7,9 +7,9 @@ import LoadGeneration
 struct BoundWorkload: Sendable {
     let operations: [LoadOperation]
     /// Writes the rows that the others need; nil if the workload has no preload.
-    let filling: LoadOperation?
+    let preloadOperation: LoadOperation?
     /// Reads a row to verify it; nil without `--verify`.
-    let checking: LoadOperation?
+    let verifyOperation: LoadOperation?
 }
 
 /// Prepares the statements of operations.
@@ -19,11 +19,11 @@ struct StatementBinder {
     let workload: WorkloadPlan
 
     func bind() async throws -> BoundWorkload {
-        let checking: OperationPlan? = plan.isVerified ? workload.checking : nil
+        let checking: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil
         return BoundWorkload(
             operations: try await operations(workload.operations),
-            filling: try await operations(workload.filling.map { [$0] } ?? []).first,
-            checking: try await operations(checking.map { [$0] } ?? []).first)
+            preloadOperation: try await operations(workload.preloadOperation.map { [$0] } ?? []).first,
+            verifyOperation: try await operations(checking.map { [$0] } ?? []).first)
     }
 
     /// Returns the operations in order, followed by their follow-up operations.
@@ -44,8 +44,8 @@ struct StatementBinder {
     private func operation(_ operation: OperationPlan, following: Int?) async throws -> LoadOperation {
         var options = QueryOptions(consistency: plan.consistency)
         if operation.isSerial { options.consistency = plan.consistency.isDatacenterLocal ? .localSerial : .serial }
-        if case .applied = operation.answer { options.serialConsistency = plan.serialLevel }
-        options.skipsMetadata = operation.answer.isRows
+        if case .applied = operation.resultKind { options.serialConsistency = plan.serialLevel }
+        options.skipsMetadata = operation.resultKind.isRows
         options.pageSize = operation.pageSize.map { Int32(clamping: $0) }
         if let use = workload.useStatement(for: operation) { _ = try await control.query(use) }
         var statements: [BoundStatement] = []

@@ -65,9 +65,9 @@ package struct BenchPlan: Sendable {
 
     package var workload: Workload
     package var host = "127.0.0.1"
-    package var port: UInt16 = BenchPlan.usualPort
+    package var port: UInt16 = BenchPlan.defaultPort
     /// Additional nodes over which the connections are spread.
-    package private(set) var others: [(host: String, port: UInt16)] = []
+    package private(set) var otherTargets: [(host: String, port: UInt16)] = []
     package var connections = 8
     /// The maximum number of in-flight requests per connection.
     package var inFlight = 32
@@ -143,11 +143,11 @@ package struct BenchPlan: Sendable {
     /// Whether per-second latency histograms are kept for a log.
     package var keepsHistograms = false
     /// Whether the table may be created in a keyspace that holds non-benchmark tables.
-    package var joinsOthers = false
+    package var allowsOtherTables = false
     /// Whether the table is dropped at the end.
     package var dropsTable = false
 
-    private static let usualPort: UInt16 = 9_042
+    private static let defaultPort: UInt16 = 9_042
     package static let largestConnectionCount = 10_000
     package static let largestRowByteCount = 8 << 20
 
@@ -162,7 +162,7 @@ package struct BenchPlan: Sendable {
     var insertIndex: Int? { operations.firstIndex { $0.name == "insert" || $0.name.hasSuffix(".insert") } }
 
     /// The contact points, as `HOST:PORT`.
-    package var targetNames: [String] { ([(host, port)] + others).map { "\($0.0):\($0.1)" } }
+    package var targetNames: [String] { ([(host, port)] + otherTargets).map { "\($0.0):\($0.1)" } }
 
     var usesReadPercent: Bool { [.mixed, .wide, .series, .counter, .index].contains(workload) }
     /// Whether `connections` is raised to the number of nodes, because the threads of cassandra-stress use them all.
@@ -191,7 +191,7 @@ package struct BenchPlan: Sendable {
     var highestPartitionNumber: Int64 {
         switch population {
         case .drawn(let numbers): numbers.most
-        case .inTurn(let range, _): range.upperBound
+        case .sequential(let range, _): range.upperBound
         case nil: Int64(rowCount)
         }
     }
@@ -217,10 +217,10 @@ package struct BenchPlan: Sendable {
         var targets: [(host: String, port: UInt16)] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
             let (name, named) = try BenchPlan.target(String(part))
-            targets.append((name, named ?? ports[name] ?? BenchPlan.usualPort))
+            targets.append((name, named ?? ports[name] ?? BenchPlan.defaultPort))
         }
         (host, port) = targets[0]
-        others = Array(targets.dropFirst())
+        otherTargets = Array(targets.dropFirst())
     }
 
     private static func target(_ text: String) throws(BenchError) -> (host: String, port: UInt16?) {
@@ -345,9 +345,9 @@ package struct BenchPlan: Sendable {
         guard workload.isYCSB || [.read, .write, .mixed].contains(workload) else {
             throw BenchError("--verify applies only to the read, write, mixed and YCSB workloads.")
         }
-        guard valueSize >= VerifiedValue.leastByteCount else {
+        guard valueSize >= VerifiedValue.minimumByteCount else {
             throw BenchError(
-                "--verify requires values of at least \(VerifiedValue.leastByteCount) bytes: see --value-size.")
+                "--verify requires values of at least \(VerifiedValue.minimumByteCount) bytes: see --value-size.")
         }
         guard rowCount <= BenchPlan.largestVerifiedCount / columnCount / runCount else {
             throw BenchError(

@@ -9,7 +9,7 @@ package struct LoadProfile: Sendable {
         let name: String
         let text: String
         /// Whether each marker may take its value from a different row of the partition.
-        let isOfAnyRow: Bool
+        let isMultiRow: Bool
     }
 
     /// A paged scan of the table from an arbitrary token.
@@ -78,7 +78,7 @@ package struct LoadProfile: Sendable {
             case "extra_definitions":
                 for part in try ProfilePart.list(value, name) { definitions.append(try ProfilePart.text(part, name)) }
             case "columnspec": for part in try ProfilePart.list(value, name) { try addColumn(part) }
-            case "insert": try takeInsert(value)
+            case "insert": try parseInsert(value)
             case "queries":
                 for (query, parts) in try ProfilePart.entries(value, of: name) { try addQuery(query, parts) }
             case "token_range_queries":
@@ -112,16 +112,16 @@ package struct LoadProfile: Sendable {
         columns[name] = column
     }
 
-    private mutating func takeInsert(_ value: YAMLValue) throws(BenchError) {
+    private mutating func parseInsert(_ value: YAMLValue) throws(BenchError) {
         for (key, part) in try ProfilePart.entries(value, of: "insert") {
             let text: String = try ProfilePart.text(part, key)
             switch key.lowercased() {
             case "partitions": insert.partitions = try ValueDistribution(text)
-            case "select": insert.rows = try ShareDistribution(text)
+            case "select": insert.rows = try RatioDistribution(text)
             case "batchtype": insert.type = try ProfilePart.batchType(text)
             case "condition": condition = text
             // The fraction of columns that have a value. Only 1 is supported.
-            case "row-population" where try ShareDistribution(text) == .all: continue
+            case "row-population" where try RatioDistribution(text) == .all: continue
             default: throw BenchError("\"\(key): \(text)\" under insert is not supported.")
             }
         }
@@ -143,7 +143,7 @@ package struct LoadProfile: Sendable {
             }
         }
         guard let text else { throw BenchError("The query \(name) has no cql.") }
-        queries.append(Query(name: name.lowercased(), text: text, isOfAnyRow: isOfAnyRow))
+        queries.append(Query(name: name.lowercased(), text: text, isMultiRow: isOfAnyRow))
     }
 
     private mutating func addRangeQuery(_ name: String, _ value: YAMLValue) throws(BenchError) {
@@ -167,7 +167,7 @@ package struct LoadProfile: Sendable {
     package mutating func replaceInsert(type: String?, partitions: String?, rows: String?) throws(BenchError) {
         if let type { insert.type = try ProfilePart.batchType(type) }
         if let partitions { insert.partitions = try ValueDistribution(partitions) }
-        if let rows { insert.rows = try ShareDistribution(rows) }
+        if let rows { insert.rows = try RatioDistribution(rows) }
     }
 }
 

@@ -5,7 +5,7 @@ package import Histogram
 package import LoadGeneration
 
 /// The time and resources that a phase used.
-package struct TimeUsed: Sendable, Equatable {
+package struct ResourceUsage: Sendable, Equatable {
     package var elapsedNanoseconds: UInt64
     /// CPU time; nil if unknown.
     package var serverNanoseconds: UInt64?
@@ -47,11 +47,11 @@ package struct BenchReport: Sendable, Equatable {
 
     /// An error message and its number of occurrences.
     package struct Failure: Sendable, Equatable {
-        package let words: String
+        package let message: String
         package let count: Int
 
         package init(words: String, count: Int) {
-            self.words = words
+            self.message = words
             self.count = count
         }
     }
@@ -64,8 +64,8 @@ package struct BenchReport: Sendable, Equatable {
         package var errorsPerSecond: Double
         package var latencies: Latencies
         /// The number of CPUs that the server and the client used; nil if unknown.
-        package var serverProcessors: Double?
-        package var clientProcessors: Double?
+        package var serverCPUs: Double?
+        package var clientCPUs: Double?
 
         package init(
             seconds: Double, requestsPerSecond: Double, errorsPerSecond: Double, latencies: Latencies,
@@ -75,8 +75,8 @@ package struct BenchReport: Sendable, Equatable {
             self.requestsPerSecond = requestsPerSecond
             self.errorsPerSecond = errorsPerSecond
             self.latencies = latencies
-            self.serverProcessors = serverProcessors
-            self.clientProcessors = clientProcessors
+            self.serverCPUs = serverProcessors
+            self.clientCPUs = clientProcessors
         }
     }
 
@@ -94,7 +94,7 @@ package struct BenchReport: Sendable, Equatable {
     }
 
     /// Where and when a run took place.
-    package struct Surroundings: Sendable, Equatable {
+    package struct RunEnvironment: Sendable, Equatable {
         package var startedMilliseconds: Int64
         package var target: String
         /// A description of the load generator's machine.
@@ -125,14 +125,14 @@ package struct BenchReport: Sendable, Equatable {
     /// Requests of an open loop that were due and never sent.
     package var backlog: Int
     /// Conditional statements whose condition did not hold.
-    package var refusedCount = 0
+    package var notAppliedCount = 0
     package var failures: [Failure]
     package var latencies: Latencies
     /// One for each operation.
     package var parts: [Part] = []
-    package var used: TimeUsed
+    package var used: ResourceUsage
     /// The verification results; nil without verification.
-    package var verified: Findings?
+    package var verified: VerificationCounts?
     /// Set for the bank workload.
     var total: BankAudit?
     /// All latencies, in nanoseconds.
@@ -148,7 +148,7 @@ package struct BenchReport: Sendable, Equatable {
     package var series: [Sample] = []
     /// The latency at each displayed percentile.
     package var percentiles: [(percentile: Double, microseconds: Double)] = []
-    package var surroundings: Surroundings?
+    package var environment: RunEnvironment?
     /// What distinguishes the run in a comparison; empty otherwise.
     package var name: String = ""
     package var setup: BenchSetup?
@@ -158,7 +158,7 @@ package struct BenchReport: Sendable, Equatable {
 
     package init(
         workload: String, settings: [(name: String, value: String)], requestCount: Int, errorCount: Int,
-        missingCount: Int, backlog: Int, failures: [Failure], latencies: Latencies, used: TimeUsed
+        missingCount: Int, backlog: Int, failures: [Failure], latencies: Latencies, used: ResourceUsage
     ) {
         self.workload = workload
         self.settings = settings
@@ -216,9 +216,9 @@ package struct BenchReport: Sendable, Equatable {
                 !wasMeasured ? "not measured" : "\(DecimalText.of(requestsPerSecond, places: 0)) requests/s\(rows)"
             ))
         lines.append(("errors", "\(errorCount)"))
-        for failure in failures { lines.append(("", "\(failure.count) × \(failure.words)")) }
+        for failure in failures { lines.append(("", "\(failure.count) × \(failure.message)")) }
         if missingCount > 0 { lines.append(("missing", "\(missingCount) reads found no row")) }
-        if refusedCount > 0 { lines.append(("conditions", "\(refusedCount) not applied")) }
+        if notAppliedCount > 0 { lines.append(("conditions", "\(notAppliedCount) not applied")) }
         if let verified { lines.append(("verified", verified.text)) }
         if let total { lines.append(("total", total.text)) }
         if missedRate {
@@ -241,7 +241,7 @@ package struct BenchReport: Sendable, Equatable {
     package var contextText: String { BenchReport.aligned(contextLines) }
 
     private var contextLines: [(String, String)] {
-        let kinds: [(String, String)] = errorsByKind.map { ("error kind", "\($0.words) \($0.count)") }
+        let kinds: [(String, String)] = errorsByKind.map { ("error kind", "\($0.message) \($0.count)") }
         return kinds + (setup?.lines ?? []) + warnings.map { ("warning", $0) }
     }
 
@@ -268,9 +268,9 @@ package struct BenchReport: Sendable, Equatable {
         fields.append("\"errors\":\(errorCount)")
         fields.append("\"missing\":\(missingCount)")
         fields.append("\"backlog\":\(backlog)")
-        let kinds: [String] = failures.map { "\(JSONText.string($0.words)):\($0.count)" }
+        let kinds: [String] = failures.map { "\(JSONText.string($0.message)):\($0.count)" }
         fields.append("\"failures\":{\(kinds.joined(separator: ","))}")
-        if refusedCount > 0 { fields.append("\"conditions_refused\":\(refusedCount)") }
+        if notAppliedCount > 0 { fields.append("\"conditions_refused\":\(notAppliedCount)") }
         if let verified { fields.append("\"verified\":\(verified.json)") }
         if let total { fields.append("\"total\":\(total.json)") }
         fields.append("\"latency_us\":\(latencies.json)")
@@ -288,10 +288,10 @@ package struct BenchReport: Sendable, Equatable {
             )
         }
         if let setup {
-            fields.append("\"errors_by_kind\":" + JSONText.object(errorsByKind.map { ($0.words, "\($0.count)") }))
+            fields.append("\"errors_by_kind\":" + JSONText.object(errorsByKind.map { ($0.message, "\($0.count)") }))
             fields += ["\"setup\":\(setup.json)", "\"warnings\":\(JSONText.strings(warnings))"]
         }
-        if let surroundings { fields += surroundings.fields }
+        if let environment { fields += environment.fields }
         if !series.isEmpty { fields.append("\"series\":[\(series.map(\.json).joined(separator: ","))]") }
         if !percentiles.isEmpty {
             let pairs: [String] = percentiles.map { pair in
@@ -321,10 +321,10 @@ extension BenchReport.Latencies {
     }
 }
 
-extension Findings {
+extension VerificationCounts {
     fileprivate var text: String {
         let faults: [(Int, String)] = [
-            (wrongCount, "values that were never written"), (oldCount, "stale values"),
+            (wrongCount, "values that were never written"), (staleCount, "stale values"),
             (lostCount, "acknowledged rows not found"), (unreadCount, "rows that could not be read at the end"),
         ]
         let said: [String] = faults.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
@@ -333,7 +333,7 @@ extension Findings {
     }
 
     fileprivate var json: String {
-        "{\"rows\":\(checkedCount),\"wrong\":\(wrongCount),\"old\":\(oldCount),\"lost\":\(lostCount),"
+        "{\"rows\":\(checkedCount),\"wrong\":\(wrongCount),\"old\":\(staleCount),\"lost\":\(lostCount),"
             + "\"unread\":\(unreadCount)}"
     }
 }
@@ -346,14 +346,14 @@ extension BenchReport.Sample {
             latencies.percentile999, latencies.longest,
         ]
         let parts: [String] = figures.map { $0.map { DecimalText.of($0, places: 1) } ?? "null" }
-        let shares: [String] = [serverProcessors, clientProcessors].map { share in
+        let shares: [String] = [serverCPUs, clientCPUs].map { share in
             share.map { DecimalText.of($0, places: 2) } ?? "null"
         }
         return "[\((parts + shares).joined(separator: ","))]"
     }
 }
 
-extension BenchReport.Surroundings {
+extension BenchReport.RunEnvironment {
     fileprivate var fields: [String] {
         [
             "\"started_ms\":\(startedMilliseconds)", "\"target\":\(JSONText.string(target))",
@@ -420,9 +420,9 @@ extension BenchReport {
         return setup
     }
 
-    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: TimeUsed, backlog: Int) {
+    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: ResourceUsage, backlog: Int) {
         let failures: [Failure] = counts.errorMessages.map { Failure(words: $0.key, count: $0.value) }
-            .sorted { ($1.count, $0.words) < ($0.count, $1.words) }
+            .sorted { ($1.count, $0.message) < ($0.count, $1.message) }
         let all: Histogram<UInt64> = counts.allLatencies
         self.init(
             workload: site.workload.name, settings: Self.settings(site, plan, rate: rate),
@@ -431,11 +431,11 @@ extension BenchReport {
             latencies: Latencies(all), used: used)
         setup = Self.setup(site, plan, counts)
         errorsByKind = counts.errorsByKind.map { Failure(words: $0.key.rawValue, count: $0.value) }.sorted {
-            $0.words < $1.words
+            $0.message < $1.message
         }
         rowCount = counts.rowCount
         partitionCount = counts.partitionCount
-        refusedCount = counts.refusedCount
+        notAppliedCount = counts.notAppliedCount
         histogram = all
         if plan.isVerified { verified = counts.findings }
         guard counts.completedCount > 0 else { return }

@@ -5,7 +5,7 @@ import LoadGeneration
 /// Produces warnings about conditions that may make a result misleading.
 package enum BenchWarnings {
     /// The utilization above which a CPU or a device limits the throughput.
-    private static let processorLimit: Double = 0.9
+    private static let cpuLimit: Double = 0.9
     private static let deviceLimit: Double = 0.8
     /// How much longer than its schedule a counted run may take, because it waits for its last responses.
     private static let lateSecondsLimit: Double = 0.5
@@ -115,7 +115,7 @@ package enum BenchWarnings {
         if !idle.isEmpty, report.wasMeasured, !plan.connectsToAllNodes, plan.connections < setup.coordinators.count {
             found.append("No request went to \(idle.joined(separator: ", ")): there are fewer connections than nodes.")
         }
-        if let verified = report.verified, verified.oldCount + verified.lostCount > 0,
+        if let verified = report.verified, verified.staleCount + verified.lostCount > 0,
             setup.requiredReplicas(plan.consistency) <= setup.eligibleReplicas(plan.consistency) / 2
         {
             found.append(
@@ -125,18 +125,18 @@ package enum BenchWarnings {
     }
 
     /// The saturated resources of the load generator's machine.
-    package static func bottlenecks(_ used: TimeUsed, threadCount: Int, processorCount: Int) -> [String] {
+    package static func bottlenecks(_ used: ResourceUsage, threadCount: Int, processorCount: Int) -> [String] {
         func percent(_ share: Double) -> String { DecimalText.of(min(1, share) * 100, places: 0) + "%" }
         let elapsed: Double = Double(max(1, used.elapsedNanoseconds))
         let client: Double = Double(used.clientNanoseconds ?? 0) / elapsed
         let machine: Double = (client + Double(used.serverNanoseconds ?? 0) / elapsed) / Double(processorCount)
         var found: [String] = []
-        if client > processorLimit * Double(threadCount) {
+        if client > cpuLimit * Double(threadCount) {
             found.append(
                 "The client was saturated: its threads were \(percent(client / Double(threadCount))) busy. "
                     + "The server may be faster: use martlet bench with more --threads.")
         }
-        if machine > processorLimit {
+        if machine > cpuLimit {
             found.append(
                 "The CPUs were saturated: server and client together used \(percent(machine)) of this machine.")
         }

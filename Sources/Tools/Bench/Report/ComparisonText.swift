@@ -31,7 +31,7 @@ package enum ComparisonText {
         func latency(_ name: String, _ value: (BenchReport.Latencies) -> Double) -> [String] {
             row("\(name) latency ms", places: 3) { $0.requestCount > 0 ? value($0.latencies) / 1e3 : nil }
         }
-        func finding(_ name: String, _ value: (Findings) -> Int) -> [String] {
+        func finding(_ name: String, _ value: (VerificationCounts) -> Int) -> [String] {
             row(name) { report in report.verified.flatMap { $0.checkedCount > 0 ? Double(value($0)) : nil } }
         }
         let first: Double = reports[0].requestsPerSecond
@@ -46,7 +46,7 @@ package enum ComparisonText {
                 return count > 0 ? Double(count) : nil
             },
             row("errors") { Double($0.errorCount) },
-            finding("stale values", \.oldCount), finding("lost rows", \.lostCount),
+            finding("stale values", \.staleCount), finding("lost rows", \.lostCount),
             finding("wrong values", \.wrongCount),
         ]
         rows.removeAll { $0.dropFirst().allSatisfy { $0 == "-" } }

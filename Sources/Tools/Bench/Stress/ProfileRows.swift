@@ -27,7 +27,7 @@ struct ProfileRows {
 
     /// Returns one row of a partition, always the same for a `draw`.
     func sample(_ number: UInt64, draw: Int) -> Row {
-        row(number, place: workload.shape.place(of: number, scattered(~UInt64(draw))))
+        row(number, place: workload.shape.randomRowIndex(of: number, scattered(~UInt64(draw))))
     }
 
     func value(of column: Int, _ number: UInt64, place: UInt64 = 0) -> [UInt8] {

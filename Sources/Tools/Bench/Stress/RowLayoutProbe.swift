@@ -35,7 +35,7 @@ struct RowLayoutProbe {
         self.population =
             switch plan.population {
             case .drawn(let numbers): numbers
-            case .inTurn(let range, _): .uniform(range)
+            case .sequential(let range, _): .uniform(range)
             case nil: .uniform(0...Int64(current.workload.shape.partitionCount(forRows: plan.rowCount) - 1))
             }
     }

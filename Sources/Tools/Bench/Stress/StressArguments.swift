@@ -7,7 +7,7 @@ struct StressArguments {
     /// The command, such as `write`.
     let command: String
     /// The arguments of each option. The empty key holds the command's own arguments.
-    private var words: [String: [String]] = [:]
+    private var argumentsByOption: [String: [String]] = [:]
 
     /// - Throws: if the command line is malformed.
     init(_ arguments: [String]) throws(BenchError) {
@@ -15,21 +15,21 @@ struct StressArguments {
         command = StressArguments.command(named: first)
         var option = ""
         var open: String?
-        words[option] = []
+        argumentsByOption[option] = []
         for word in arguments.dropFirst().flatMap(StressArguments.parts) {
             // A shell may have split a parenthesized argument.
             if let started = open {
                 let whole: String = started + word
                 open = StressArguments.isOpen(whole) ? whole : nil
-                if open == nil { words[option]?.append(whole) }
+                if open == nil { argumentsByOption[option]?.append(whole) }
             } else if word.hasPrefix("-"), Double(word) == nil {
                 option = String(word.drop { $0 == "-" }).lowercased()
-                guard words[option] == nil else { throw BenchError("-\(option) is given twice.") }
-                words[option] = []
+                guard argumentsByOption[option] == nil else { throw BenchError("-\(option) is given twice.") }
+                argumentsByOption[option] = []
             } else if StressArguments.isOpen(word) {
                 open = word
             } else {
-                words[option]?.append(word)
+                argumentsByOption[option]?.append(word)
             }
         }
         if let open { throw BenchError("\"\(open)\" has no closing bracket.") }
@@ -68,15 +68,15 @@ struct StressArguments {
     private static func isOpen(_ word: String) -> Bool { word.count { $0 == "(" } > word.count { $0 == ")" } }
 
     /// Whether an option is present; `""` is the command.
-    func has(_ option: String) -> Bool { words[option] != nil }
+    func has(_ option: String) -> Bool { argumentsByOption[option] != nil }
 
     /// Consumes `name=value` or `name(value)` and returns the value; nil if absent.
     mutating func take(_ name: String, of option: String) -> String? {
-        guard let found = words[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil }) else {
+        guard let found = argumentsByOption[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil }) else {
             return nil
         }
-        return words[option].flatMap { StressArguments.value(of: $0[found], name) }.map { value in
-            words[option]?.remove(at: found)
+        return argumentsByOption[option].flatMap { StressArguments.value(of: $0[found], name) }.map { value in
+            argumentsByOption[option]?.remove(at: found)
             return value
         }
     }
@@ -92,21 +92,21 @@ struct StressArguments {
     }
 
     /// Consumes a flag without a value, and returns whether it was present.
-    mutating func takeWord(_ names: String..., of option: String) -> Bool {
-        let found: Int? = words[option]?.firstIndex { names.contains($0.lowercased()) }
-        if let found { words[option]?.remove(at: found) }
+    mutating func takeFlag(_ names: String..., of option: String) -> Bool {
+        let found: Int? = argumentsByOption[option]?.firstIndex { names.contains($0.lowercased()) }
+        if let found { argumentsByOption[option]?.remove(at: found) }
         return found != nil
     }
 
     /// Consumes the remaining arguments of an option.
     mutating func takeRest(of option: String) -> [String] {
-        defer { words[option]?.removeAll() }
-        return words[option] ?? []
+        defer { argumentsByOption[option]?.removeAll() }
+        return argumentsByOption[option] ?? []
     }
 
     /// - Throws: for the first argument that was not consumed.
     func checkEnd(known: [String]) throws(BenchError) {
-        for (option, rest) in words.sorted(by: { $0.key < $1.key }) {
+        for (option, rest) in argumentsByOption.sorted(by: { $0.key < $1.key }) {
             let name: String = option.isEmpty ? command : "-\(option)"
             guard known.contains(option) else {
                 throw BenchError(

@@ -18,7 +18,7 @@ package struct StressPlan: Sendable {
     /// The range of thread counts to try.
     package private(set) var threadRange: ClosedRange<Int> = 4...1_000
     /// The path of the HTML report.
-    package private(set) var page: String?
+    package private(set) var reportPath: String?
     package private(set) var histogramLog: String?
     package private(set) var printsSummary = true
     /// The names of operations in the results, where they differ from those in the profile.
@@ -38,23 +38,23 @@ package struct StressPlan: Sendable {
         var words = try StressArguments(arguments)
         plan.isPreloading = false
         plan.showsStressLines = true
-        plan.joinsOthers = true
-        let size: Int64 = try takeExtent(&words)
+        plan.allowsOtherTables = true
+        let size: Int64 = try parseExtent(&words)
         switch words.command {
-        case "user": try takeProfile(&words, readFile)
-        case "write", "read", "mixed", "counter_write", "counter_read": try takeStandard(&words)
+        case "user": try parseProfile(&words, readFile)
+        case "write", "read", "mixed", "counter_write", "counter_read": try parsePredefinedCommand(&words)
         default:
             throw BenchError(
                 "\"\(words.command)\" is not a command: use write, read, mixed, counter_write, counter_read or user.")
         }
-        try takePopulation(&words, size)
-        try takeInsert(&words)
-        try takeRate(&words, size)
-        try takeMode(&words)
-        try takeNodes(&words, readFile)
-        try takeTransport(&words, readFile)
-        takeOutput(&words)
-        takeErrors(&words)
+        try parsePopulation(&words, size)
+        try parseInsert(&words)
+        try parseRate(&words, size)
+        try parseMode(&words)
+        try parseNodes(&words, readFile)
+        try parseTransport(&words, readFile)
+        parseOutput(&words)
+        parseErrors(&words)
         try words.checkEnd(known: StressPlan.options)
     }
 
@@ -64,7 +64,7 @@ package struct StressPlan: Sendable {
     /// Returns the plan for `threads` concurrent requests, spread over up to 16 connections.
     package func plan(threads: Int) -> BenchPlan {
         var plan: BenchPlan = self.plan
-        let limit: Int = min(threads, Self.mostConnections)
+        let limit: Int = min(threads, Self.connectionLimit)
         // Equal shares if that leaves enough connections; otherwise the last one gets fewer requests.
         let divisor: Int = ((limit + 1) / 2...limit).last { threads % $0 == 0 } ?? limit
         plan.inFlight = (threads + divisor - 1) / divisor
@@ -74,7 +74,7 @@ package struct StressPlan: Sendable {
         return plan
     }
 
-    private static let mostConnections = 16
+    private static let connectionLimit = 16
 
     private static func number(_ text: String, _ name: String) throws(BenchError) -> Int64 {
         guard let value = ValueDistribution.number(text), value > 0 else {
@@ -86,7 +86,7 @@ package struct StressPlan: Sendable {
     // MARK: Workload and extent
 
     /// - Returns: the default population size.
-    private mutating func takeExtent(_ words: inout StressArguments) throws(BenchError) -> Int64 {
+    private mutating func parseExtent(_ words: inout StressArguments) throws(BenchError) -> Int64 {
         let error: String? = words.take("err<", of: "")
         let least: Int64? = try words.take("n>", of: "").map { (text) throws(BenchError) in try Self.number(text, "n>")
         }
@@ -112,7 +112,7 @@ package struct StressPlan: Sendable {
             let seconds: ClosedRange<Int> = shortest...max(shortest, Int(most ?? 200))
             plan.extent = .steady(error: share, seconds: seconds)
         }
-        if words.takeWord("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
+        if words.takeFlag("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
         if let level = words.take("cl", of: "") { try plan.setConsistency(level) }
         if let when = words.take("truncate", of: "")?.lowercased(), when != "never" {
             guard when == "once" || when == "always" else {
@@ -130,11 +130,11 @@ package struct StressPlan: Sendable {
         for name in ["tries", "clustering", "at-once"] where words.take(name, of: "") != nil {
             notes.append("\(name) has no effect: requests are sent once, one by one.")
         }
-        plan.ignoresErrors = words.takeWord("ignore_errors", "ignore-errors", of: "")
+        plan.ignoresErrors = words.takeFlag("ignore_errors", "ignore-errors", of: "")
         return count ?? 1_000_000
     }
 
-    private mutating func takeProfile(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+    private mutating func parseProfile(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
         guard let path = words.take("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
         for part in path.split(separator: ",") {
             let profile: LoadProfile = try LoadProfile(try readFile(String(part.trimmingPrefix("file://"))))
@@ -153,8 +153,8 @@ package struct StressPlan: Sendable {
     }
 
     /// Parses a command for the predefined tables `standard1` and `counter1`.
-    private mutating func takeStandard(_ words: inout StressArguments) throws(BenchError) {
-        let table: StressTable = try takeTable(&words)
+    private mutating func parsePredefinedCommand(_ words: inout StressArguments) throws(BenchError) {
+        let table: StressTable = try parseTable(&words)
         let shares: [OperationShare] =
             words.command == "mixed"
             ? try OperationShare.list(words.take("ratio", of: "") ?? "read=1,write=1")
@@ -175,7 +175,7 @@ package struct StressPlan: Sendable {
         }
     }
 
-    private mutating func takeTable(_ words: inout StressArguments) throws(BenchError) -> StressTable {
+    private mutating func parseTable(_ words: inout StressArguments) throws(BenchError) -> StressTable {
         var table: StressTable = StressTable(isCounter: false)
         if let text = words.take("add", of: "") { table.increment = try ValueDistribution(text) }
         if let text = words.take("timestamp", of: "col") {
@@ -200,7 +200,7 @@ package struct StressPlan: Sendable {
             table.valueSize =
                 size.contains("(") ? try ValueDistribution(size) : .fixed(try Self.number(size, "-col size"))
         }
-        if words.takeWord("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
+        if words.takeFlag("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
         if let name = words.take("keyspace", of: "schema") { table.keyspace = name }
         if let text = words.take("replication", of: "schema") { table.replication = StressTable.options(text) }
         if let text = words.take("compaction", of: "schema") { table.compaction = StressTable.options(text) }
@@ -215,7 +215,7 @@ package struct StressPlan: Sendable {
     /// The largest frame of the native protocol.
     private static let largestRowByteCount: Int = 256 << 20
 
-    private mutating func takePopulation(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
+    private mutating func parsePopulation(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
         let isInsertOnly: Bool = plan.operations.allSatisfy { $0.name == "insert" }
         let name: String = words.take("generator", of: "pop") ?? "cassandra"
         guard let generator = RowGenerator(rawValue: name.lowercased()) else {
@@ -229,13 +229,13 @@ package struct StressPlan: Sendable {
             plan.rowLayout = layout
         }
         if words.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
-        try takeLookback(&words)
-        let isOnce: Bool = words.takeWord("no-wrap", of: "pop")
+        try parseLookback(&words)
+        let isOnce: Bool = words.takeFlag("no-wrap", of: "pop")
         if let text = words.take("seq", of: "pop") {
             guard let range = ValueDistribution.range(text), range.lowerBound >= 0 else {
                 throw BenchError("-pop seq= must be a range such as 1..1M, not \"\(text)\".")
             }
-            plan.population = .inTurn(range, wraps: !isOnce)
+            plan.population = .sequential(range, wraps: !isOnce)
         } else if let text = words.take("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             let numbers: ValueDistribution = try ValueDistribution(text)
@@ -244,16 +244,16 @@ package struct StressPlan: Sendable {
                 notes.append("~ has no effect on -pop dist=seq(): the order is ascending.")
             }
             plan.population =
-                numbers.isSequence ? .inTurn(numbers.least...numbers.most, wraps: !isOnce) : .drawn(numbers)
+                numbers.isSequence ? .sequential(numbers.least...numbers.most, wraps: !isOnce) : .drawn(numbers)
         } else if isInsertOnly || plan.lookback != nil {
-            plan.population = .inTurn(1...size, wraps: !isOnce)
+            plan.population = .sequential(1...size, wraps: !isOnce)
         } else {
             plan.population = .drawn(try ValueDistribution("gaussian(1..\(size))"))
         }
         if isOnce, case .drawn = plan.population { notes.append("no-wrap has no effect without -pop seq=.") }
     }
 
-    private mutating func takeLookback(_ words: inout StressArguments) throws(BenchError) {
+    private mutating func parseLookback(_ words: inout StressArguments) throws(BenchError) {
         guard let text = words.take("read-lookback", of: "pop") else { return }
         guard plan.profiles.count == 1, plan.insertIndex != nil else {
             throw BenchError("-pop read-lookback= requires a run that writes and uses one table, such as mixed.")
@@ -265,7 +265,7 @@ package struct StressPlan: Sendable {
         plan.lookback = distances
     }
 
-    private mutating func takeInsert(_ words: inout StressArguments) throws(BenchError) {
+    private mutating func parseInsert(_ words: inout StressArguments) throws(BenchError) {
         if words.take("visits", of: "insert") != nil {
             notes.append("visits has no effect: select determines which rows of a partition are written.")
         }
@@ -288,7 +288,7 @@ package struct StressPlan: Sendable {
 
     // MARK: Rate and connections
 
-    private mutating func takeRate(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
+    private mutating func parseRate(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
         for name in ["throttle", "fixed"] {
             // A rate of 0 means no limit.
             guard let text = words.take(name, of: "rate"), text != "0/s", text != "0" else { continue }
@@ -307,12 +307,12 @@ package struct StressPlan: Sendable {
         }
         let fewest: Int = least ?? min(4, most ?? 4)
         threadRange = fewest...max(fewest, most ?? 1_000)
-        _ = words.takeWord("auto", of: "rate")
+        _ = words.takeFlag("auto", of: "rate")
     }
 
-    private mutating func takeMode(_ words: inout StressArguments) throws(BenchError) {
-        while words.takeWord("native", "cql3", "prepared", of: "mode") {}
-        if words.takeWord("unprepared", "simplenative", of: "mode") {
+    private mutating func parseMode(_ words: inout StressArguments) throws(BenchError) {
+        while words.takeFlag("native", "cql3", "prepared", of: "mode") {}
+        if words.takeFlag("unprepared", "simplenative", of: "mode") {
             notes.append("Statements are always prepared, regardless of -mode.")
         }
         if let text = words.take("protocolversion", of: "mode"), text.uppercased() != "NEWEST_SUPPORTED" {
@@ -328,8 +328,8 @@ package struct StressPlan: Sendable {
         if words.take("auth-provider", of: "mode") != nil { notes.append("auth-provider has no effect.") }
     }
 
-    private mutating func takeNodes(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        plan.isTokenAware = !words.takeWord("whitelist", of: "node")
+    private mutating func parseNodes(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+        plan.isTokenAware = !words.takeFlag("whitelist", of: "node")
         plan.dataCenter = words.take("datacenter", of: "node")
         var nodes: [String] = []
         let path: String? = words.take("file", of: "node")
@@ -362,7 +362,7 @@ package struct StressPlan: Sendable {
         }
     }
 
-    private mutating func takeTransport(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+    private mutating func parseTransport(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
         guard words.has("transport") else { return }
         func read(_ path: String, conversion: String) throws(BenchError) -> [UInt8] {
             let bytes: [UInt8] = try readFile(path)
@@ -390,13 +390,13 @@ package struct StressPlan: Sendable {
             because: "the TLS version and cipher are negotiated")
     }
 
-    private mutating func takeOutput(_ words: inout StressArguments) {
-        page = words.take("file", of: "graph")
+    private mutating func parseOutput(_ words: inout StressArguments) {
+        reportPath = words.take("file", of: "graph")
         ignore(["title", "revision", "op"], of: "graph", &words, because: "runs are named by their settings")
         histogramLog = words.take("hdrfile", of: "log")
         plan.keepsHistograms = histogramLog != nil
-        printsSummary = !words.takeWord("no-summary", of: "log")
-        _ = words.takeWord("no-settings", of: "log")
+        printsSummary = !words.takeFlag("no-summary", of: "log")
+        _ = words.takeFlag("no-settings", of: "log")
         for name in ["level", "interval", "file"] where words.take(name, of: "log") != nil {
             notes.append("-log \(name)= has no effect: one line per second goes to standard output.")
         }
@@ -409,9 +409,9 @@ package struct StressPlan: Sendable {
         }
     }
 
-    private mutating func takeErrors(_ words: inout StressArguments) {
-        if words.takeWord("ignore", of: "errors") { plan.ignoresErrors = true }
-        plan.validatesReads = !words.takeWord("skip-read-validation", of: "errors")
+    private mutating func parseErrors(_ words: inout StressArguments) {
+        if words.takeFlag("ignore", of: "errors") { plan.ignoresErrors = true }
+        plan.validatesReads = !words.takeFlag("skip-read-validation", of: "errors")
         ignore(["retries"], of: "errors", &words, because: "requests are sent once")
     }
 

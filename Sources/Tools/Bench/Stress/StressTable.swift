@@ -66,7 +66,7 @@ extension LoadProfile {
         var columns: [String: ColumnDistributions] = ["key": ColumnDistributions(size: .fixed(table.keySize))]
         for name in table.columns { columns[name] = ColumnDistributions(size: table.valueSize) }
         let names: String = table.columns.map(CQLIdentifier.quoted).joined(separator: ", ")
-        let read = Query(name: "read", text: "SELECT \(names) FROM \(table.name) WHERE key = ?", isOfAnyRow: false)
+        let read = Query(name: "read", text: "SELECT \(names) FROM \(table.name) WHERE key = ?", isMultiRow: false)
         self.init(
             keyspace: table.keyspace, table: table.name, keyspaceDefinition: table.keyspaceDefinition,
             definitions: [table.tableDefinition], columns: columns, queries: [read])

@@ -66,7 +66,7 @@ package enum StressText {
             ("Total partitions", grouped(report.partitionCount)), ("Total errors", grouped(report.errorCount)),
             ("Total operation time", clock.joined(separator: ":")),
         ]
-        let faults: [String] = report.failures.map { "  \($0.count) × \($0.words)" }
+        let faults: [String] = report.failures.map { "  \($0.count) × \($0.message)" }
         return "\nResults:\n" + lines.map { "\(left($0.0, 26)): \($0.1)\n" }.joined()
             + (faults.isEmpty ? "" : faults.joined(separator: "\n") + "\n") + "\nEND\n"
     }

@@ -27,7 +27,7 @@ enum BankWorkload {
             name: "bank",
             schema: [keyspace, "CREATE TABLE IF NOT EXISTS \(table) (id bigint PRIMARY KEY, balance bigint)"],
             keyspace: plan.keyspace, table: "bank_accounts",
-            filling: OperationPlan(name: "open", share: 1, statements: [StatementPlan(open, values)], answer: .applied),
+            preloadOperation: OperationPlan(name: "open", share: 1, statements: [StatementPlan(open, values)], answer: .applied),
             operations: [
                 OperationPlan(
                     name: "transfer", share: 1, statements: [StatementPlan(transfer, values)], answer: .applied)
@@ -37,13 +37,13 @@ enum BankWorkload {
     /// Checks each group of accounts, and stops at one that cannot be read.
     static func audit(_ plan: BenchPlan, on host: Host, stop: BenchStop) async -> BankAudit {
         var audit: BankAudit = BankAudit(groupCount: plan.rowCount / groupSize)
-        let wasStopped: Bool = stop.isWanted
+        let wasStopped: Bool = stop.isRequested
         for _ in 0..<attemptLimit {
             do {
                 // The node may have restarted during the run.
                 let control: CQLConnection = try await ClusterSurvey.connect(plan, on: host).control
                 defer { control.close() }
-                while audit.checkedCount < audit.groupCount, wasStopped || !stop.isWanted {
+                while audit.checkedCount < audit.groupCount, wasStopped || !stop.isRequested {
                     if try await !isBalanced(audit.checkedCount, plan, control) { audit.wrongCount += 1 }
                     audit.checkedCount += 1
                 }

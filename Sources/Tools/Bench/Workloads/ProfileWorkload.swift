@@ -57,8 +57,8 @@ struct ProfileWorkload {
         filling.form = .single
         return WorkloadPlan(
             name: "user " + all.map(\.profile.table).joined(separator: ", "), schema: [], keyspace: profile.keyspace,
-            table: profile.table, usesKeyspace: true, filling: filling, operations: operations,
-            needsRows: operations.contains { $0.answer.isRows }, population: plan.population, shape: shape,
+            table: profile.table, usesKeyspace: true, preloadOperation: filling, operations: operations,
+            needsRows: operations.contains { $0.resultKind.isRows }, population: plan.population, shape: shape,
             warnings: all.flatMap { $0.warnings + $0.shapeWarnings + $0.layoutWarnings },
             truncations: plan.truncates ? all.map(\.truncation) : [])
     }
@@ -96,7 +96,7 @@ struct ProfileWorkload {
     private var shapeWarnings: [String] {
         func populations(_ kind: String) -> [ValueDistribution] {
             columns.filter { $0.kind == kind }.map {
-                profile.columns[$0.name]?.population ?? ColumnValues.usualPopulation
+                profile.columns[$0.name]?.population ?? ColumnValues.defaultPopulation
             }
         }
         let keyCount: Double = populations("partition_key").reduce(1) { $0 * Double($1.most - $1.least + 1) }
@@ -138,8 +138,8 @@ struct ProfileWorkload {
     private func operation(_ name: String) -> OperationPlan? {
         if name == "insert" { return insert }
         if let query = profile.queries.first(where: { $0.name == name }) {
-            var statement = StatementPlan(query.text, Self.usualNumbers)
-            statement.others = { source($0.name, $0.type, draw: query.isOfAnyRow ? $1 : nil) }
+            var statement = StatementPlan(query.text, Self.defaultNumbers)
+            statement.others = { source($0.name, $0.type, draw: query.isMultiRow ? $1 : nil) }
             return OperationPlan(
                 name: name, share: 1, statements: [statement], answer: OperationPlan.Answer(of: query.text),
                 expected: expected)
@@ -153,7 +153,7 @@ struct ProfileWorkload {
     }
 
     /// The default values of markers that belong to no column.
-    static let usualNumbers: [String: MarkerSource] = [
+    static let defaultNumbers: [String: MarkerSource] = [
         "[limit]": .number(.fixed(100)), "[ttl]": .number(.fixed(86_400)),
         "[per_partition_limit]": .number(.fixed(100)), "[timestamp]": .number(.nowMicroseconds),
         "partition key token": .number(.token),

@@ -8,7 +8,7 @@ import Primitives
 struct QueryWorkload {
     /// The number of sampled rows, and the number of ring positions that they are read from.
     private static let sampleRows = 10_000
-    private static let samplePlaces = 25
+    private static let sampleTokenCount = 25
 
     private let plan: BenchPlan
     private let control: CQLConnection
@@ -34,7 +34,7 @@ struct QueryWorkload {
             } catch let error as CQLError {
                 throw BenchError("The server refused \"\(text)\": \(error.message)")
             }
-            var statement = StatementPlan(text, ProfileWorkload.usualNumbers)
+            var statement = StatementPlan(text, ProfileWorkload.defaultNumbers)
             if let first = prepared.markers.columns.first {
                 place = (first.keyspace, first.table)
                 try await sample(prepared.markers.columns, into: &statement)
@@ -54,7 +54,7 @@ struct QueryWorkload {
         }
         return WorkloadPlan(
             name: "query", schema: [], keyspace: place.keyspace, table: place.table, usesKeyspace: isNamed,
-            filling: nil,
+            preloadOperation: nil,
             operations: operations, needsRows: false)
     }
 
@@ -84,7 +84,7 @@ struct QueryWorkload {
         let question =
             "SELECT \(names.map(CQLIdentifier.quoted).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(first.keyspace))."
             + "\(CQLIdentifier.quoted(first.table)) WHERE token(\(keyList)) >= ? "
-            + "\(perPartition)LIMIT \(Self.sampleRows / Self.samplePlaces)"
+            + "\(perPartition)LIMIT \(Self.sampleRows / Self.sampleTokenCount)"
         let found: [[[UInt8]?]] = try await distinctRows(question, columnCount: names.count)
         guard !found.isEmpty else { return }
         let samples: RowSamples = RowSamples(found)
@@ -102,7 +102,7 @@ struct QueryWorkload {
     private func distinctRows(_ question: String, columnCount: Int) async throws -> [[[UInt8]?]] {
         var found: [[[UInt8]?]] = []
         var seen: Set<[[UInt8]?]> = []
-        for place in 0..<Self.samplePlaces {
+        for place in 0..<Self.sampleTokenCount {
             // Begin at the start of the ring, so that a small table is sampled completely.
             let token: Int64 = place == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(place)))
             for row in try await control.query(question, values: [token]).rows {

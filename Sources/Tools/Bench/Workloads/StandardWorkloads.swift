@@ -14,7 +14,7 @@ extension WorkloadPlan {
     ]
 
     /// Whether a table belongs to a built-in workload.
-    static func isOwn(_ table: String) -> Bool {
+    static func isBenchmarkTable(_ table: String) -> Bool {
         tables.contains(table) || table.hasPrefix("kv") && Int(table.dropFirst(2)) != nil
     }
 
@@ -73,14 +73,14 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: plan.workload.rawValue,
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(qualified) (key blob PRIMARY KEY, \(columns))"],
-            keyspace: plan.keyspace, table: table, filling: write, checking: read, operations: mixed(plan, read, write),
+            keyspace: plan.keyspace, table: table, preloadOperation: write, verifyOperation: read, operations: mixed(plan, read, write),
             needsRows: plan.readShare > 0,
             verifiedColumns: names.count)
     }
 
     private static func batches(_ plan: BenchPlan) -> WorkloadPlan {
         var workload: WorkloadPlan = keyValue(plan)
-        guard var write = workload.filling else { return workload }
+        guard var write = workload.preloadOperation else { return workload }
         write.name = "batch"
         write.form = .batch(BatchPlan(type: .logged, partitions: .fixed(Int64(plan.batchSize)), rows: .all))
         workload.operations = [write]
@@ -108,7 +108,7 @@ extension WorkloadPlan {
         let list: String = names.joined(separator: ", ")
         let stamp: String = plan.isVerified ? " USING TIMESTAMP ?" : ""
         var values: [String: MarkerSource] = [
-            "y_id": .userName, "[timestamp]": .number(.carried(plus: 0)), "[limit]": .number(.drawn(.uniform(1...100))),
+            "y_id": .ycsbKey, "[timestamp]": .number(.carried(plus: 0)), "[limit]": .number(.drawn(.uniform(1...100))),
             "partition key token": .number(.token),
         ]
         for (index, name) in names.enumerated() {
@@ -142,7 +142,7 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: plan.workload.rawValue,
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (y_id varchar PRIMARY KEY, \(columns))"],
-            keyspace: plan.keyspace, table: "usertable", filling: filling, checking: read, operations: operations,
+            keyspace: plan.keyspace, table: "usertable", preloadOperation: filling, verifyOperation: read, operations: operations,
             verifiedColumns: names.count)
     }
 
@@ -175,7 +175,7 @@ extension WorkloadPlan {
     private static func wideRows(_ plan: BenchPlan) -> WorkloadPlan {
         let table = "\"\(plan.keyspace)\".wide"
         let values: [String: MarkerSource] = [
-            "key": .number(.row), "place": .number(.place), "value": .bytes(plan.valueSize, index: 0),
+            "key": .number(.row), "place": .number(.rowIndex), "value": .bytes(plan.valueSize, index: 0),
         ]
         let write = OperationPlan(
             name: "write", share: 1,
@@ -188,7 +188,7 @@ extension WorkloadPlan {
                 keyspace(plan),
                 "CREATE TABLE IF NOT EXISTS \(table) (key bigint, place int, value blob, PRIMARY KEY (key, place))",
             ],
-            keyspace: plan.keyspace, table: "wide", filling: write, operations: mixed(plan, slice, write),
+            keyspace: plan.keyspace, table: "wide", preloadOperation: write, operations: mixed(plan, slice, write),
             needsRows: plan.readShare > 0,
             shape: PartitionShape([.fixed(Int64(plan.partitionRows))]))
     }
@@ -213,7 +213,7 @@ extension WorkloadPlan {
                     + "{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', "
                     + "'compaction_window_size': '1'}",
             ],
-            keyspace: plan.keyspace, table: "series", filling: append, operations: mixed(plan, latest, append),
+            keyspace: plan.keyspace, table: "series", preloadOperation: append, operations: mixed(plan, latest, append),
             needsRows: plan.readShare > 0)
     }
 
@@ -231,7 +231,7 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: "counter",
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (key bigint PRIMARY KEY, hits counter)"],
-            keyspace: plan.keyspace, table: "counts", filling: increment, operations: mixed(plan, read, increment),
+            keyspace: plan.keyspace, table: "counts", preloadOperation: increment, operations: mixed(plan, read, increment),
             needsRows: plan.readShare > 0)
     }
 
@@ -260,7 +260,7 @@ extension WorkloadPlan {
                 "CREATE TABLE IF NOT EXISTS \(table) (key bigint PRIMARY KEY, version bigint, value blob)",
             ],
             keyspace: plan.keyspace, table: "versions",
-            filling: OperationPlan(name: "write", share: 1, statements: [first]), operations: [read])
+            preloadOperation: OperationPlan(name: "write", share: 1, statements: [first]), operations: [read])
     }
 
     private static func lookUps(_ plan: BenchPlan) -> WorkloadPlan {
@@ -281,7 +281,7 @@ extension WorkloadPlan {
                 keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (id bigint PRIMARY KEY, city bigint, name text)",
                 "CREATE INDEX IF NOT EXISTS people_city ON \(table) (city)",
             ],
-            keyspace: plan.keyspace, table: "people", filling: write, operations: mixed(plan, lookUp, write),
+            keyspace: plan.keyspace, table: "people", preloadOperation: write, operations: mixed(plan, lookUp, write),
             needsRows: plan.readShare > 0)
     }
 }

@@ -14,9 +14,9 @@ struct WorkloadPlan: Sendable {
     /// Whether statements name the table without its keyspace.
     var usesKeyspace = false
     /// Preloads the rows that reads need; nil for tables that are populated externally.
-    var filling: OperationPlan?
+    var preloadOperation: OperationPlan?
     /// Reads a row with all its verified columns.
-    var checking: OperationPlan?
+    var verifyOperation: OperationPlan?
     var operations: [OperationPlan]
     /// Whether the requests need existing rows.
     var needsRows = true
@@ -40,12 +40,12 @@ struct WorkloadPlan: Sendable {
 package enum Population: Sendable, Equatable {
     case drawn(ValueDistribution)
     /// In ascending order, optionally wrapping around at the end.
-    case inTurn(ClosedRange<Int64>, wraps: Bool)
+    case sequential(ClosedRange<Int64>, wraps: Bool)
 
     var text: String {
         switch self {
         case .drawn(let distribution): "random \(distribution.rangeText)"
-        case .inTurn(let range, _): "seq \(range.lowerBound)..\(range.upperBound)"
+        case .sequential(let range, _): "seq \(range.lowerBound)..\(range.upperBound)"
         }
     }
 }

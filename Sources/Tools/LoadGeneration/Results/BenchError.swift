@@ -2,10 +2,10 @@
 package struct BenchError: Error, Sendable, Equatable, CustomStringConvertible {
     package let description: String
     /// Whether the server requires authentication and the plan has no credentials.
-    package let wantsLogin: Bool
+    package let needsCredentials: Bool
 
     package init(_ description: String, wantsLogin: Bool = false) {
         self.description = description
-        self.wantsLogin = wantsLogin
+        self.needsCredentials = wantsLogin
     }
 }

@@ -74,7 +74,7 @@ package enum HistogramLog {
         var bytes: [UInt8] = []
         var next = 0
         for entry in histogram.recordedValues() {
-            let index: Int = place(of: entry.value)
+            let index: Int = countsIndex(of: entry.value)
             if index > next { append(Int64(next - index), to: &bytes) }
             append(Int64(clamping: entry.count), to: &bytes)
             next = index + 1
@@ -83,7 +83,7 @@ package enum HistogramLog {
     }
 
     /// Returns the counts index of a value, for three significant digits.
-    private static func place(of value: UInt64) -> Int {
+    private static func countsIndex(of value: UInt64) -> Int {
         let bucket: Int = 53 - (value | 2_047).leadingZeroBitCount
         return bucket * 1_024 + Int(value >> UInt64(bucket))
     }

@@ -17,11 +17,11 @@ package struct LoadCounts: Sendable {
     /// Reads that found no row.
     package var missingCount = 0
     /// Conditional statements whose condition did not hold.
-    package var refusedCount = 0
+    package var notAppliedCount = 0
     /// Acknowledged parts of split batches, without the last ones, which complete their requests.
     package var batchPartCount: Int = 0
     package private(set) var errorMessages: [String: Int] = [:]
-    package var findings = Findings()
+    package var findings = VerificationCounts()
     package private(set) var errorsByKind: [FailureKind: Int] = [:]
     /// Requests sent, by target index. Targets past the end got none.
     package private(set) var sentCounts: [Int] = []
@@ -71,7 +71,7 @@ package struct LoadCounts: Sendable {
         partitionCount += other.partitionCount
         errorCount += other.errorCount
         missingCount += other.missingCount
-        refusedCount += other.refusedCount
+        notAppliedCount += other.notAppliedCount
         batchPartCount += other.batchPartCount
         findings.add(other.findings)
         errorsByKind.merge(other.errorsByKind, uniquingKeysWith: +)

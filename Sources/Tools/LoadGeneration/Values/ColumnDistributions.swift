@@ -6,7 +6,7 @@ package struct ColumnDistributions: Sendable {
     package var cluster: ValueDistribution
 
     package init(
-        size: ValueDistribution = ColumnValues.usualSize, population: ValueDistribution = ColumnValues.usualPopulation,
+        size: ValueDistribution = ColumnValues.defaultSize, population: ValueDistribution = ColumnValues.defaultPopulation,
         cluster: ValueDistribution = .fixed(1)
     ) {
         self.size = size

@@ -12,9 +12,9 @@ package func scattered(_ number: UInt64) -> UInt64 {
 /// Hot in loads that use it: nothing is allocated.
 package struct ColumnValues: Sendable {
     /// The default size: characters of a text, or elements of a collection.
-    static let usualSize = ValueDistribution.uniform(4...8)
+    static let defaultSize = ValueDistribution.uniform(4...8)
     /// The default population, which determines the number of distinct values and their frequencies.
-    package static let usualPopulation = ValueDistribution.uniform(1...100_000_000_000)
+    package static let defaultPopulation = ValueDistribution.uniform(1...100_000_000_000)
 
     private let type: CQLType
     private let size: ValueDistribution
@@ -23,8 +23,8 @@ package struct ColumnValues: Sendable {
     private let salt: UInt64
 
     package init(
-        name: String, type: CQLType, size: ValueDistribution = usualSize,
-        population: ValueDistribution = usualPopulation
+        name: String, type: CQLType, size: ValueDistribution = defaultSize,
+        population: ValueDistribution = defaultPopulation
     ) {
         self.type = type
         self.size = size

@@ -7,16 +7,16 @@ package struct RequestSeed: Sendable {
     /// The partition number, which is also the row number if partitions have one row.
     var row: UInt64 = 0
     /// The index of the row within its partition.
-    var place: UInt64 = 0
+    var rowIndex: UInt64 = 0
     /// Random bits for everything else.
-    var noise: UInt64 = 0
+    var randomBits: UInt64 = 0
     /// The write timestamp of a verified row (microseconds since 1970), or a number from an earlier response.
     var carried: Int64 = 0
 
     package init(row: UInt64 = 0, place: UInt64 = 0, noise: UInt64 = 0, carried: Int64 = 0) {
         self.row = row
-        self.place = place
-        self.noise = noise
+        self.rowIndex = place
+        self.randomBits = noise
         self.carried = carried
     }
 }
@@ -69,11 +69,11 @@ package struct PartitionShape: Sendable {
     }
 
     /// Returns the index of a random row of a partition.
-    package func place(of row: UInt64, _ bits: UInt64) -> UInt64 { isSingle ? 0 : bits % rowCount(of: row) }
+    package func randomRowIndex(of row: UInt64, _ bits: UInt64) -> UInt64 { isSingle ? 0 : bits % rowCount(of: row) }
 
     /// Appends the [value] of a clustering column: the same for all rows that share it.
     func write(_ values: ColumnValues, level: Int, of seed: RequestSeed, to writer: inout ByteWriter) {
-        var path: UInt64 = seed.place
+        var path: UInt64 = seed.rowIndex
         if level + 1 < levels.count {
             for deeper in (level + 1)..<levels.count { path /= valueCount(deeper, seed.row) }
         }
@@ -93,7 +93,7 @@ package enum MarkerSource: Sendable {
     /// 16 bytes. The first half scatters adjacent rows, as real keys do.
     case rowKey
     /// The key that YCSB gives a row.
-    case userName
+    case ycsbKey
     /// Random bytes; `index` makes them differ between columns.
     case bytes(Int, index: Int)
     case text(Int, index: Int)
@@ -112,7 +112,7 @@ package enum MarkerSource: Sendable {
 
     /// An integer, encoded in the width of its marker's type.
     package enum Number: Sendable {
-        case row, place
+        case row, rowIndex
         case fixed(Int64)
         case drawn(ValueDistribution)
         /// A random token.
@@ -170,17 +170,17 @@ package struct MarkerValue: Sendable {
         case .text(let count, let index):
             writer.write(UInt32(truncatingIfNeeded: count))
             RandomBytes.fill(place(index, seed), count, from: RandomBytes.characters, to: &writer)
-        case .userName: UserName.write(seed.row, to: &writer)
+        case .ycsbKey: YCSBKey.write(seed.row, to: &writer)
         case .verified(let count, let index):
             VerifiedValue.write(count, index: index, row: seed.row, version: seed.carried, to: &writer)
         case .number(let number): write(value(number, seed, now), to: &writer)
         case .partition(let values): values.write(scattered(seed.row), to: &writer)
         case .clustering(let values, let level, let shape, let draw):
             var seed: RequestSeed = seed
-            if let draw { seed.place = shape.place(of: seed.row, scattered(seed.noise &+ UInt64(draw << 16 + level))) }
+            if let draw { seed.rowIndex = shape.randomRowIndex(of: seed.row, scattered(seed.randomBits &+ UInt64(draw << 16 + level))) }
             shape.write(values, level: level, of: seed, to: &writer)
         case .row(let values, let shape):
-            values.write(scattered(shape.origin(of: seed.row)) ^ scattered(seed.place), to: &writer)
+            values.write(scattered(shape.origin(of: seed.row)) ^ scattered(seed.rowIndex), to: &writer)
         case .stressKey(let key):
             writer.write(UInt32(truncatingIfNeeded: key.byteCount))
             key.forEachByte(of: seed.row) { writer.write($0) }
@@ -196,20 +196,20 @@ package struct MarkerValue: Sendable {
 
     private func place(_ index: Int, _ seed: RequestSeed) -> Int {
         let shift = UInt64(index &* 11 & 63)
-        return Int(truncatingIfNeeded: seed.noise << shift | seed.noise >> (64 - shift))
+        return Int(truncatingIfNeeded: seed.randomBits << shift | seed.randomBits >> (64 - shift))
     }
 
     private func value(_ number: MarkerSource.Number, _ seed: RequestSeed, _ now: () -> Int64) -> Int64 {
         switch number {
         case .row: Int64(bitPattern: seed.row)
-        case .place: Int64(bitPattern: seed.place)
+        case .rowIndex: Int64(bitPattern: seed.rowIndex)
         case .fixed(let value): value
-        case .drawn(let distribution): distribution.value(scattered(seed.noise))
+        case .drawn(let distribution): distribution.value(scattered(seed.randomBits))
         case .token: Int64(bitPattern: scattered(seed.row))
         case .carried(let step): seed.carried &+ step
         case .group(let count): Int64(bitPattern: seed.row % count)
         case .neighbor(let size):
-            Int64(bitPattern: seed.row - seed.row % size + (seed.row % size + 1 + seed.noise % (size - 1)) % size)
+            Int64(bitPattern: seed.row - seed.row % size + (seed.row % size + 1 + seed.randomBits % (size - 1)) % size)
         case .now: now()
         case .nowMicroseconds: now() &* 1_000
         case .today: 1 << 31 + now() / 86_400_000
@@ -229,7 +229,7 @@ package struct MarkerValue: Sendable {
 
 /// Generates keys as YCSB does, so that tables loaded by YCSB can be read: `user` followed by a hash of the row number
 /// (its `buildKeyName` with hashed order).
-enum UserName {
+enum YCSBKey {
     /// Returns the number that follows `user`.
     static func number(of row: UInt64) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325

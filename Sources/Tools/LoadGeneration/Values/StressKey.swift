@@ -22,7 +22,7 @@ package struct StressKey: Sendable {
         _ = random.nextDouble()
         var digits: Int64 = 0
         for index in 0..<byteCount {
-            if index & 15 == 0 { digits = ColumnValues.usualPopulation.value(drawnBy: &random) }
+            if index & 15 == 0 { digits = ColumnValues.defaultPopulation.value(drawnBy: &random) }
             body(Self.character(UInt8(truncatingIfNeeded: digits & 15)))
             digits >>= 4
         }

@@ -54,11 +54,11 @@ package struct ValueDistribution: Sendable, Equatable {
         switch shape {
         case .uniform:
             let share: Double = random.nextDouble()
-            found = limited(share * Double(most + 1) + (1 - share) * Double(least))
+            found = clamped(share * Double(most + 1) + (1 - share) * Double(least))
         // A negative seed gives a number below the range, in cassandra-stress too.
         case .sequence: found = least + random.seed % (most - least + 1)
-        case .gaussian(let mean, let deviation): found = limited(deviation * random.firstGaussian() + mean)
-        case .exponential(let mean): found = limited(Double(least) + (mean * random.nextExponential()).rounded(.down))
+        case .gaussian(let mean, let deviation): found = clamped(deviation * random.firstGaussian() + mean)
+        case .exponential(let mean): found = clamped(Double(least) + (mean * random.nextExponential()).rounded(.down))
         case .extreme, .quantizedExtreme: found = straightValue(UInt64(random.nextDouble() * 0x1p53) << 11)
         }
         return isInverted ? least + (most - found) : found
@@ -71,21 +71,21 @@ package struct ValueDistribution: Sendable, Equatable {
         case .uniform: return least + Int64(bits.multipliedFullWidth(by: count).high)
         case .sequence: return least + Int64(bits % count)
         case .gaussian(let mean, let deviation):
-            return limited(mean + deviation * Self.standardNormal(Self.share(bits)))
-        case .exponential(let mean): return limited(Double(least) + Self.extreme(Self.share(bits), 1, mean))
+            return clamped(mean + deviation * Self.standardNormal(Self.share(bits)))
+        case .exponential(let mean): return clamped(Double(least) + Self.extreme(Self.share(bits), 1, mean))
         case .extreme(let form, let scale):
-            return limited(Double(least) + Self.extreme(Self.share(bits), form, scale))
+            return clamped(Double(least) + Self.extreme(Self.share(bits), form, scale))
         case .quantizedExtreme(let form, let scale, let partCount):
             let place: Double = Self.share(bits) * partCount
             let part: Double = place.rounded(.down)
             let start: Double = Self.extreme(part / partCount, form, scale)
             let end: Double =
                 part + 1 >= partCount ? Double(most - least) + 1 : Self.extreme((part + 1) / partCount, form, scale)
-            return limited(Double(least) + start + (place - part) * max(0, end - start))
+            return clamped(Double(least) + start + (place - part) * max(0, end - start))
         }
     }
 
-    private func limited(_ value: Double) -> Int64 {
+    private func clamped(_ value: Double) -> Int64 {
         if value.isNaN || value <= Double(least) { return least }
         return value >= Double(most) ? most : Int64(value)
     }
@@ -213,11 +213,11 @@ extension ValueDistribution {
 }
 
 /// A distribution of fractions, such as `fixed(1)/10` or `uniform(1..10)/10`.
-package struct ShareDistribution: Sendable, Equatable {
+package struct RatioDistribution: Sendable, Equatable {
     private let part: ValueDistribution
     private let whole: Double
 
-    package static let all = ShareDistribution(part: .fixed(1), whole: 1)
+    package static let all = RatioDistribution(part: .fixed(1), whole: 1)
 
     private init(part: ValueDistribution, whole: Double) {
         self.part = part

@@ -4,29 +4,29 @@ import Primitives
 /// version, and then characters derived from the checksum.
 package enum VerifiedValue {
     /// The size of the version and the checksum.
-    package static let leastByteCount = 32
+    package static let minimumByteCount = 32
 
     /// - Parameter version: the write timestamp, in microseconds since 1970.
     static func write(_ count: Int, index: Int, row: UInt64, version: Int64, to writer: inout ByteWriter) {
-        let checksum: UInt64 = checksum(UserName.number(of: row), index, version)
+        let checksum: UInt64 = checksum(YCSBKey.number(of: row), index, version)
         writer.write(UInt32(truncatingIfNeeded: count))
         writeDigits(UInt64(bitPattern: version), to: &writer)
         writeDigits(checksum, to: &writer)
-        let rest: Int = count - leastByteCount
+        let rest: Int = count - minimumByteCount
         RandomBytes.fill(Int(truncatingIfNeeded: checksum), rest, from: RandomBytes.characters, to: &writer)
     }
 
     /// Returns the version of a value, or nil if the value was not generated for this row and column.
     ///
-    /// - Parameter number: the `UserName.number` of the row.
+    /// - Parameter number: the `YCSBKey.number` of the row.
     static func version(of value: UnsafeRawBufferPointer, index: Int, number: UInt64) -> Int64? {
-        guard value.count >= leastByteCount, let version = digits(value, at: 0), let found = digits(value, at: 16)
+        guard value.count >= minimumByteCount, let version = digits(value, at: 0), let found = digits(value, at: 16)
         else { return nil }
         let wanted: UInt64 = checksum(number, index, Int64(bitPattern: version))
         guard found == wanted else { return nil }
         let characters: [UInt8] = RandomBytes.characters
         var place = Int(truncatingIfNeeded: found) & (characters.count - 1)
-        for byte in value[leastByteCount...] {
+        for byte in value[minimumByteCount...] {
             guard byte == characters[place] else { return nil }
             place = (place + 1) & (characters.count - 1)
         }

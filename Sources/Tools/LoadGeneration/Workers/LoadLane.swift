@@ -13,7 +13,7 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
         var operation: Int = 0
         var statement: Int = 0
         /// The operation to which the latency is attributed; it differs from `operation` for a follow-up request.
-        var begunBy: Int = 0
+        var initialOperation: Int = 0
         var loadNumber: Int = 0
         /// The rows written. For a read, the response gives the count.
         var rows: Int = 1
@@ -28,7 +28,7 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
     package private(set) var target: Int
     private var slots: [Slot] = []
     /// The minimum versions that reads must see: one for each column of each slot.
-    private(set) var floors: [Int64] = []
+    private(set) var minimumVersions: [Int64] = []
     /// Whether the connection has closed.
     package private(set) var isBroken = false
     /// Set until the connection is closed deliberately. Not weak, which would slow down every use of the worker.
@@ -42,7 +42,7 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
         self.pipeline = pipeline
         self.target = target
         self.wantsShard = wantsShard
-        askForShard()
+        requestShard()
     }
 
     /// Replaces a closed connection.
@@ -50,10 +50,10 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
         pipeline = other
         self.target = target
         isBroken = false
-        askForShard()
+        requestShard()
     }
 
-    private func askForShard() {
+    private func requestShard() {
         shard = nil
         optionsStream = wantsShard ? pipeline.send(.options) { _, _ in } : nil
     }
@@ -70,20 +70,20 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
 
     func noteExpectations(_ checker: RowChecker, of row: UInt64, on stream: Int16) {
         let start: Int = Int(stream) * checker.columnCount
-        while floors.count < start + checker.columnCount { floors.append(0) }
-        checker.expectations(of: row, into: &floors, at: start)
+        while minimumVersions.count < start + checker.columnCount { minimumVersions.append(0) }
+        checker.expectations(of: row, into: &minimumVersions, at: start)
     }
 
     // MARK: ResponseHandler
 
     package func completed(_ stream: Int16, _ envelope: Envelope) {
-        if stream == optionsStream { return takeOptions(envelope) }
+        if stream == optionsStream { return handleSupported(envelope) }
         let index = Int(stream)
         guard index < slots.count else { return }
         worker?.completed(slots[index], stream, envelope, on: self)
     }
 
-    private func takeOptions(_ envelope: Envelope) {
+    private func handleSupported(_ envelope: Envelope) {
         optionsStream = nil
         if case .supported(let options)? = try? Response.decode(envelope.header, envelope.body.bytes).response {
             shard = ConnectionShard(options)

@@ -62,7 +62,7 @@ package final class LoadOperation: Sendable {
     let name: String
     let statements: [BoundStatement]
     let form: OperationPlan.Form
-    let answer: OperationPlan.Answer
+    let resultKind: OperationPlan.Answer
     let insertsRows: Bool
     /// Whether a read must return a row with the `expected` values.
     let isValidated: Bool
@@ -80,7 +80,7 @@ package final class LoadOperation: Sendable {
         self.name = plan.name
         self.statements = statements
         self.form = plan.form
-        self.answer = plan.answer
+        self.resultKind = plan.resultKind
         self.insertsRows = plan.insertsRows
         self.isValidated = plan.expected != nil
         self.expected = plan.expected ?? []
@@ -93,17 +93,17 @@ package final class LoadOperation: Sendable {
 
     /// Chooses a statement index from the request's random bits.
     func statement(_ seed: RequestSeed) -> Int {
-        statements.count == 1 ? 0 : Int(truncatingIfNeeded: (seed.noise & 0xFFFF_FFFF) % UInt64(statements.count))
+        statements.count == 1 ? 0 : Int(truncatingIfNeeded: (seed.randomBits & 0xFFFF_FFFF) % UInt64(statements.count))
     }
 
     /// Returns the row of a single-row batch, or nil if there are more. A single row is not sent as a batch, because
     /// that costs more and counters and conditions have special rules in batches.
     func onlyRow(_ plan: BatchPlan, _ seed: RequestSeed) -> RequestSeed? {
-        guard plan.partitionCount(seed) == 1, plan.rowCount(of: shape.rowCount(of: seed.row), seed.noise) == 1 else {
+        guard plan.partitionCount(seed) == 1, plan.rowCount(of: shape.rowCount(of: seed.row), seed.randomBits) == 1 else {
             return nil
         }
         var one: RequestSeed = seed
-        one.place = shape.place(of: seed.row, scattered(seed.noise))
+        one.rowIndex = shape.randomRowIndex(of: seed.row, scattered(seed.randomBits))
         return one
     }
 
@@ -133,9 +133,9 @@ package final class LoadOperation: Sendable {
         var one: RequestSeed = seed
         partitions: for partition in 0..<plan.partitionCount(seed) {
             one.row = sequence.row(partition, after: seed.row)
-            one.noise = scattered(seed.noise &+ partition)
+            one.randomBits = scattered(seed.randomBits &+ partition)
             let rowCount: UInt64 = shape.rowCount(of: one.row)
-            let wanted: UInt64 = plan.rowCount(of: rowCount, one.noise)
+            let wanted: UInt64 = plan.rowCount(of: rowCount, one.randomBits)
             // Divide the partition into `wanted` equal parts and pick one row from each.
             let part: UInt64 = rowCount / wanted
             let sentCount: UInt64 = min(wanted, UInt64(max(0, start - place)))
@@ -146,7 +146,7 @@ package final class LoadOperation: Sendable {
                     written.next = place
                     break partitions
                 }
-                one.place = index &* part &+ scattered(one.noise &+ index) % part
+                one.rowIndex = index &* part &+ scattered(one.randomBits &+ index) % part
                 writer.write(statements[0].batchHead)
                 statements[0].write(one, now: now, to: &writer)
                 written.rows += 1
@@ -162,7 +162,7 @@ package final class LoadOperation: Sendable {
 
 extension BatchPlan {
     func partitionCount(_ seed: RequestSeed) -> UInt64 {
-        UInt64(max(1, partitions.value(scattered(seed.noise))))
+        UInt64(max(1, partitions.value(scattered(seed.randomBits))))
     }
 
     /// How many of a partition's rows are written.

@@ -21,7 +21,7 @@ package final class LoadWorker: @unchecked Sendable {
     /// Incremented for each load, so that responses to an earlier load can be ignored.
     private var loadNumber = 0
     private var isStopping = false
-    private var isWakePlanned = false
+    private var isWakeupScheduled = false
     private var onEnd: (@Sendable (_ backlog: Int) -> Void)?
     private var backlog = 0
     /// The round-robin index that breaks ties between connections.
@@ -31,7 +31,7 @@ package final class LoadWorker: @unchecked Sendable {
     private var newRowCount: UInt64 = 0
     private var scratch = ByteWriter()
     /// The targets that responded with UNPREPARED.
-    private var forgetfulTargets: Set<Int> = []
+    private var unpreparedTargets: Set<Int> = []
 
     package init(_ loop: any Loop, time: any TimeSource, targetCount: Int) {
         self.rotation = LaneRotation(targetCount: targetCount)
@@ -52,7 +52,7 @@ package final class LoadWorker: @unchecked Sendable {
         loadNumber += 1
         counts = LoadCounts(operationCount: load.operations.count)
         isStopping = false
-        isWakePlanned = false
+        isWakeupScheduled = false
         backlog = 0
         if isStranded { counts.noteError(.connection, "no connection is open") }
         proceed()
@@ -71,7 +71,7 @@ package final class LoadWorker: @unchecked Sendable {
     package func stop() {
         guard load != nil, !isStopping else { return }
         isStopping = true
-        backlog = min(load?.remainingCount ?? 0, load?.pace?.backlog(at: time.monotonicNanoseconds) ?? 0)
+        backlog = min(load?.remainingCount ?? 0, load?.schedule?.backlog(at: time.monotonicNanoseconds) ?? 0)
         endIfDone()
     }
 
@@ -93,9 +93,9 @@ package final class LoadWorker: @unchecked Sendable {
     package func noteError(_ kind: FailureKind, _ words: String) { counts.noteError(kind, words) }
 
     /// Returns and clears the targets that have responded with UNPREPARED.
-    package func takeForgetfulTargets() -> Set<Int> {
-        defer { forgetfulTargets = [] }
-        return forgetfulTargets
+    package func takeUnpreparedTargets() -> Set<Int> {
+        defer { unpreparedTargets = [] }
+        return unpreparedTargets
     }
 
     package var isStranded: Bool { lanes.allSatisfy(\.isBroken) }
@@ -113,14 +113,14 @@ package final class LoadWorker: @unchecked Sendable {
         if envelope.header.opcode != .result {
             failed(slot, envelope, on: lane, load)
         } else if !operation.isValidated || validate(envelope.body, operation.expected, slot.seed) {
-            guard !take(slot, stream, envelope, on: lane, load) else { return }
+            guard !handleResult(slot, stream, envelope, on: lane, load) else { return }
             let latency: UInt64 = now > slot.sinceNanoseconds ? now &- slot.sinceNanoseconds : 0
             var rows: Int = slot.rows
-            if operation.answer.isRows, let found = RowsBody.rowCount(envelope.body) {
+            if operation.resultKind.isRows, let found = RowsBody.rowCount(envelope.body) {
                 rows = found
             }
             load.lookback?.succeeded(slot.operation, row: slot.seed.row)
-            counts.record(latency, operation: slot.begunBy, rows: rows, partitions: min(rows, slot.partitions))
+            counts.record(latency, operation: slot.initialOperation, rows: rows, partitions: min(rows, slot.partitions))
         }
         advance(now, lane)
         endIfDone()
@@ -132,8 +132,8 @@ package final class LoadWorker: @unchecked Sendable {
             return counts.noteError(.other, "unexpected response: \(envelope.header.opcode.name)")
         }
         let kind: FailureKind = FailureKind(error)
-        if kind == .unprepared { forgetfulTargets.insert(lane.target) }
-        if load.isFilling {
+        if kind == .unprepared { unpreparedTargets.insert(lane.target) }
+        if load.isPreload {
             if kind.isTransient, load.retry(slot.seed) { return }
             isStopping = true
         }
@@ -158,12 +158,12 @@ package final class LoadWorker: @unchecked Sendable {
     /// Processes a result.
     ///
     /// - Returns: whether the request continues with another statement.
-    private func take(
+    private func handleResult(
         _ slot: LoadLane.Slot, _ stream: Int16, _ envelope: Envelope, on lane: LoadLane, _ load: WorkerLoad
     ) -> Bool {
         let operation: LoadOperation = load.operations[slot.operation]
         var next: RequestSeed = slot.seed
-        switch operation.answer {
+        switch operation.resultKind {
         case .done:
             if let checker = load.checker {
                 checker.confirm(
@@ -174,7 +174,7 @@ package final class LoadWorker: @unchecked Sendable {
             if let checker = load.checker {
                 let start: Int = Int(stream) * checker.columnCount
                 checker.check(
-                    envelope.body, row: slot.seed.row, lane.floors[start..<(start + checker.columnCount)],
+                    envelope.body, row: slot.seed.row, lane.minimumVersions[start..<(start + checker.columnCount)],
                     &counts.findings)
             }
             if operation.following != nil {
@@ -183,16 +183,16 @@ package final class LoadWorker: @unchecked Sendable {
                 next.carried = value?.count == 8 ? value?.loadUnaligned(as: Int64.self).bigEndian ?? 0 : 0
             }
         case .page: break
-        case .applied: if !LoadWorker.wasApplied(envelope) { counts.refusedCount &+= 1 }
+        case .applied: if !LoadWorker.wasApplied(envelope) { counts.notAppliedCount &+= 1 }
         }
         if let rest = slot.rest {
             counts.batchPartCount &+= 1
             return send(
-                slot.operation, slot.seed, since: slot.sinceNanoseconds, begunBy: slot.begunBy, on: lane, load,
+                slot.operation, slot.seed, since: slot.sinceNanoseconds, begunBy: slot.initialOperation, on: lane, load,
                 after: LoadOperation.WrittenBatch(rows: slot.rows, partitions: slot.partitions, next: rest))
         }
         guard let following = operation.following else { return false }
-        return send(following, next, since: slot.sinceNanoseconds, begunBy: slot.begunBy, on: lane, load)
+        return send(following, next, since: slot.sinceNanoseconds, begunBy: slot.initialOperation, on: lane, load)
     }
 
     /// Cold: reads `[applied]`, the first column of a conditional statement's result.
@@ -221,17 +221,17 @@ package final class LoadWorker: @unchecked Sendable {
             if load.routes != nil {
                 // Requests go to replicas, so only the total number in flight is limited.
                 guard inFlightCount < load.inFlight * lanes.count else { return }
-            } else if load.pace == nil, lane.isBroken || lane.inFlightCount >= load.inFlight {
+            } else if load.schedule == nil, lane.isBroken || lane.inFlightCount >= load.inFlight {
                 return
             }
             var since: UInt64 = now
-            if let due = load.pace?.nextNanoseconds {
-                guard due <= now else { return planWake(now) }
+            if let due = load.schedule?.nextNanoseconds {
+                guard due <= now else { return scheduleWakeup(now) }
                 if load.routes == nil {
                     guard let next = rotation.next(of: lanes, limit: load.inFlight) else { return }
                     lane = next
                 }
-                since = load.pace?.take(at: now) ?? due
+                since = load.schedule?.take(at: now) ?? due
             }
             let next: (operation: Int, seed: RequestSeed) = load.next()
             guard send(next.operation, next.seed, since: since, begunBy: next.operation, on: lane, load) else {
@@ -278,12 +278,12 @@ package final class LoadWorker: @unchecked Sendable {
         counts.noteSent(to: lane.target)
         lane.note(
             LoadLane.Slot(
-                sinceNanoseconds: since, seed: seed, operation: index, statement: statement, begunBy: begunBy,
+                sinceNanoseconds: since, seed: seed, operation: index, statement: statement, initialOperation: begunBy,
                 loadNumber: loadNumber, rows: earlier.rows + written.rows,
                 partitions: earlier.partitions + written.partitions,
                 rest: written.next),
             on: stream)
-        if let checker = load.checker, case .rows = operation.answer {
+        if let checker = load.checker, case .rows = operation.resultKind {
             lane.noteExpectations(checker, of: seed.row, on: stream)
         }
         return true
@@ -309,20 +309,20 @@ package final class LoadWorker: @unchecked Sendable {
 
     /// Flushes all connections except `lane`, which is receiving responses and flushes automatically.
     func flush(besides lane: LoadLane?) {
-        guard lane == nil || load?.routes != nil || load?.pace != nil else { return }
+        guard lane == nil || load?.routes != nil || load?.schedule != nil else { return }
         for other in lanes where other !== lane && !other.isBroken { other.pipeline.flush() }
         rotation.flushed()
     }
 
-    private func planWake(_ now: UInt64) {
-        guard !isWakePlanned, let due = load?.pace?.nextNanoseconds else { return }
-        isWakePlanned = true
+    private func scheduleWakeup(_ now: UInt64) {
+        guard !isWakeupScheduled, let due = load?.schedule?.nextNanoseconds else { return }
+        isWakeupScheduled = true
         let number: Int = loadNumber
         let delay: UInt64 = due > now ? due &- now : 0
         // No weak reference: an object that has ever had one is permanently slower to retain and release.
         _ = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in
             guard number == loadNumber else { return }
-            isWakePlanned = false
+            isWakeupScheduled = false
             proceed()
         }
     }

@@ -45,7 +45,7 @@ package struct OperationPlan: Sendable {
     /// Variants that differ in a column; one is chosen for each request.
     package var statements: [StatementPlan]
     package var form = Form.single
-    package var answer = Answer.done
+    package var resultKind = Answer.done
     /// Whether the operation adds new rows.
     package var insertsRows = false
     /// The follow-up for the same row, sent after the response. Both together count as one request.
@@ -68,7 +68,7 @@ package struct OperationPlan: Sendable {
         self.share = share
         self.statements = statements
         self.form = form
-        self.answer = answer
+        self.resultKind = answer
         self.insertsRows = insertsRows
         self.following = following
         self.isSerial = isSerial
@@ -83,9 +83,9 @@ package struct BatchPlan: Sendable {
     package var type: BatchType
     package var partitions: ValueDistribution
     /// The fraction of a partition's rows that is written.
-    package var rows: ShareDistribution
+    package var rows: RatioDistribution
 
-    package init(type: BatchType, partitions: ValueDistribution, rows: ShareDistribution) {
+    package init(type: BatchType, partitions: ValueDistribution, rows: RatioDistribution) {
         self.type = type
         self.partitions = partitions
         self.rows = rows

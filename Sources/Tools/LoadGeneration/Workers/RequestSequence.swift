@@ -16,7 +16,7 @@ package struct RequestSequence: Sendable {
         case random(RowDistribution)
         case drawn(ValueDistribution)
         /// Sequential rows. With an `end`, the sequence wraps around; without one, it is unbounded.
-        case inTurn(step: UInt64, end: UInt64?)
+        case sequential(step: UInt64, end: UInt64?)
     }
 
     private var generator: SplitMix64
@@ -56,7 +56,7 @@ package struct RequestSequence: Sendable {
 
     /// Creates the sequence `first`, `first + step` and so on. It wraps around at `end`, if there is one.
     package init(inTurnFrom first: Int, step: Int, end: Int? = nil, shares: [Double] = [1], seed: UInt64) {
-        let order = Order.inTurn(step: UInt64(max(1, step)), end: end.map { UInt64(max(1, $0)) })
+        let order = Order.sequential(step: UInt64(max(1, step)), end: end.map { UInt64(max(1, $0)) })
         self.init(rows: .max, shares: shares, order: order, first: UInt64(max(0, first)), seed: seed)
     }
 
@@ -92,7 +92,7 @@ package struct RequestSequence: Sendable {
             let noise: UInt64 = generator.next()
             let row = UInt64(bitPattern: distribution.value(bits))
             return Choice(row: row, operation: operation(noise), noise: noise)
-        case .inTurn(let step, let end):
+        case .sequential(let step, let end):
             let row: UInt64 = nextRow
             nextRow &+= step
             if let end, nextRow >= end { nextRow = first }
@@ -106,14 +106,14 @@ package struct RequestSequence: Sendable {
         switch order {
         case .random: break
         case .drawn(let range): (least, count) = (UInt64(bitPattern: range.least), UInt64(range.most - range.least) + 1)
-        case .inTurn(_, let end): (least, count) = (first, max(1, (end ?? rows) &- first))
+        case .sequential(_, let end): (least, count) = (first, max(1, (end ?? rows) &- first))
         }
         return least &+ (row &- least &+ distance) % count
     }
 
     /// Makes a sequential order continue after the `count` rows of a batch, and returns whether it has wrapped.
     mutating func skip(_ count: UInt64, from start: UInt64) -> Bool {
-        guard case .inTurn(1, let end?) = order else { return false }
+        guard case .sequential(1, let end?) = order else { return false }
         nextRow = row(count, after: start)
         return start &+ count >= end
     }
@@ -132,7 +132,7 @@ package struct RequestSequence: Sendable {
     private mutating func scrambled(_ first: UInt64) -> UInt64 {
         var bits: UInt64 = first
         while true {
-            let row: UInt64 = UserName.number(of: ranks.rank(bits)) % (rows + 1)
+            let row: UInt64 = YCSBKey.number(of: ranks.rank(bits)) % (rows + 1)
             if row < rows { return row }
             bits = generator.next()
         }

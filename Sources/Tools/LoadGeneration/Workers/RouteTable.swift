@@ -8,14 +8,14 @@ package final class RouteTable: Sendable {
     /// The end tokens of the ring's ranges, ascending.
     private let ends: [Token]
     /// For each range, the indexes of the targets that replicate it.
-    private let holders: [[Int]]
+    private let replicaTargets: [[Int]]
 
     /// - Parameter targets: the nodes, by target index.
     package init(_ topology: ClusterTopology, keyspace: String, targets: [ClusterNode]) {
         let ends: [Token] = topology.nodes.flatMap(\.tokens).sorted()
         let places: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
         self.ends = ends
-        self.holders = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] } }
+        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] } }
     }
 
     /// Returns the targets that replicate a token; empty if unknown.
@@ -26,6 +26,6 @@ package final class RouteTable: Sendable {
             if ends[middle] < token { low = middle + 1 } else { high = middle }
         }
         if low == ends.count { low = 0 }
-        return holders.isEmpty ? [] : holders[low]
+        return replicaTargets.isEmpty ? [] : replicaTargets[low]
     }
 }

@@ -2,7 +2,7 @@ import CQL
 import Primitives
 
 /// The results of verifying reads against the acknowledged writes.
-package struct Findings: Sendable, Equatable {
+package struct VerificationCounts: Sendable, Equatable {
     /// Rows that were checked.
     package var checkedCount = 0
     /// Reads that prove nothing, because this run has not written their rows.
@@ -10,7 +10,7 @@ package struct Findings: Sendable, Equatable {
     /// Values that were never written to that cell.
     package var wrongCount = 0
     /// Values older than a write that was acknowledged before the read started.
-    package var oldCount = 0
+    package var staleCount = 0
     /// Rows that were acknowledged but not found.
     package var lostCount = 0
     /// Rows that could not be read at the end.
@@ -18,13 +18,13 @@ package struct Findings: Sendable, Equatable {
 
     package init() {}
 
-    package var isClean: Bool { wrongCount + oldCount + lostCount + unreadCount == 0 }
+    package var isClean: Bool { wrongCount + staleCount + lostCount + unreadCount == 0 }
 
-    package mutating func add(_ other: Findings) {
+    package mutating func add(_ other: VerificationCounts) {
         checkedCount += other.checkedCount
         skippedCount += other.skippedCount
         wrongCount += other.wrongCount
-        oldCount += other.oldCount
+        staleCount += other.staleCount
         lostCount += other.lostCount
         unreadCount += other.unreadCount
     }
@@ -67,10 +67,10 @@ package final class RowChecker: @unchecked Sendable {
     /// The number of rows to check.
     package private(set) var rowCount: Int
 
-    private func place(of row: UInt64) -> Int { Int(row / UInt64(turn.count)) * columns }
+    private func versionOffset(of row: UInt64) -> Int { Int(row / UInt64(turn.count)) * columns }
 
     func confirm(_ row: UInt64, _ written: Range<Int>, version: Int64) {
-        let start: Int = place(of: row)
+        let start: Int = versionOffset(of: row)
         if start + columns > confirmed.count {
             // A newly inserted row. Double the capacity to amortize the growth.
             confirmed += [Int64](repeating: 0, count: max(start + columns - confirmed.count, confirmed.count))
@@ -81,7 +81,7 @@ package final class RowChecker: @unchecked Sendable {
 
     /// Stores the minimum versions that a read starting now must see.
     func expectations(of row: UInt64, into floors: inout [Int64], at offset: Int) {
-        let start: Int = place(of: row)
+        let start: Int = versionOffset(of: row)
         for column in 0..<columns {
             floors[offset + column] = start + column < confirmed.count ? confirmed[start + column] : 0
         }
@@ -92,7 +92,7 @@ package final class RowChecker: @unchecked Sendable {
     /// Checks the single row of a response against the versions expected when the read was sent.
     ///
     /// - Parameter body: a Rows result without column specifications.
-    func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout Findings) {
+    func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout VerificationCounts) {
         let isExpected: Bool = floors.contains { $0 > 0 }
         let isMissing: Bool = RowsBody.rowCount(body) == 0
         if !isExpected, isMissing || row >= firstUnknownRow {
@@ -104,7 +104,7 @@ package final class RowChecker: @unchecked Sendable {
             findings.lostCount += 1
             return
         }
-        let number: UInt64 = UserName.number(of: row)
+        let number: UInt64 = YCSBKey.number(of: row)
         var offset: Int = RowsBody.firstValue
         for column in 0..<columns {
             guard let value = RowsBody.value(body, at: &offset) else {
@@ -113,9 +113,9 @@ package final class RowChecker: @unchecked Sendable {
             }
             let floor: Int64 = floors[floors.startIndex + column]
             if value.isEmpty {
-                if floor > 0 { findings.oldCount += 1 }
+                if floor > 0 { findings.staleCount += 1 }
             } else if let version = VerifiedValue.version(of: value, index: column, number: number) {
-                if version < floor { findings.oldCount += 1 }
+                if version < floor { findings.staleCount += 1 }
                 // The checksum does not cover the length, which is known only for this run's values.
                 if floor > 0, version >= floor, value.count != valueByteCount { findings.wrongCount += 1 }
             } else {

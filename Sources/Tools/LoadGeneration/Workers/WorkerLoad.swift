@@ -17,15 +17,15 @@ package final class WorkerLoad: @unchecked Sendable {
     /// Whether a sequential order starts again after its last row.
     package var wraps: Bool = true
     /// Nil for a closed loop, in which each response triggers the next request.
-    package var pace: Pace?
+    package var schedule: RequestSchedule?
     /// Checks reads against acknowledged writes; nil without verification.
     package var checker: RowChecker?
     /// Whether this is the final read-back for verification.
-    package var isSweep = false
+    package var isReadBack = false
     /// Finds the replicas of a row; nil to spread requests evenly.
     package var routes: RouteTable?
     /// Whether this is the preload, which writes every row of every partition in order.
-    package var isFilling = false
+    package var isPreload = false
     /// Nil if reads take their rows from `sequence`, as writes do.
     package var lookback: ReadLookback?
     /// Requests that no connection could accept, or that await a retry.
@@ -50,8 +50,8 @@ package final class WorkerLoad: @unchecked Sendable {
         if let again = unsent.popLast() { return again }
         if place.restCount > 0 {
             place.restCount -= 1
-            place.seed.place += 1
-            place.seed.noise = scattered(place.seed.noise)
+            place.seed.rowIndex += 1
+            place.seed.randomBits = scattered(place.seed.randomBits)
             return (0, place.seed)
         }
         remainingCount &-= 1
@@ -63,13 +63,13 @@ package final class WorkerLoad: @unchecked Sendable {
         }
         if operation.insertsRows {
             seed.row = sequence.addRow()
-        } else if let checker, !isSweep, !isFilling {
+        } else if let checker, !isReadBack, !isPreload {
             seed.row = checker.own(seed.row)
         }
-        if isFilling {
+        if isPreload {
             place = (seed, operation.shape.rowCount(of: seed.row) - 1)
         } else if !operation.shape.isSingle {
-            seed.place = operation.shape.place(of: seed.row, scattered(seed.noise))
+            seed.rowIndex = operation.shape.randomRowIndex(of: seed.row, scattered(seed.randomBits))
         }
         return (choice.operation, seed)
     }
@@ -90,8 +90,8 @@ package final class WorkerLoad: @unchecked Sendable {
 
     /// Queues a row of the preload again. Returns false if it has failed too often.
     func retry(_ seed: RequestSeed) -> Bool {
-        guard retryCounts[seed.noise, default: 0] < Self.retryLimit else { return false }
-        retryCounts[seed.noise, default: 0] += 1
+        guard retryCounts[seed.randomBits, default: 0] < Self.retryLimit else { return false }
+        retryCounts[seed.randomBits, default: 0] += 1
         putBack(0, seed)
         return true
     }

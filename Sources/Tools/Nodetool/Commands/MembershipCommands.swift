@@ -16,7 +16,7 @@ enum MembershipCommands {
                     "Proceed even if too few nodes remain, or ranges that were never streamed would be lost."),
                 .init(["--abort"], "Abort a decommission in progress."),
                 .init(["--resume"], "Wait for the decommission that is in progress."),
-            ] + NodetoolCall.workOptions
+            ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             if call.has("--abort") {
                 return NodetoolOutput(try await call.operate("/ring/abort", .given(["kind": "leave"])), "")
@@ -32,7 +32,7 @@ enum MembershipCommands {
             operands: "ID | status | force | abort", 1...1,
             options: [
                 .init(["-f", "--force"], "Proceed even if it held the only replica, or too few other replicas are up.")
-            ] + NodetoolCall.workOptions
+            ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             switch call.operands[0] {
             case "status":
@@ -61,7 +61,7 @@ enum MembershipCommands {
         async throws(AdminClientError) -> NodetoolOutput
     {
         let operation: JSONValue = try await call.operate(path, query)
-        if case .string(let warning) = operation["result"]["warning"] { call.tell(warning + "\n") }
+        if case .string(let warning) = operation["result"]["warning"] { call.writeError(warning + "\n") }
         return NodetoolOutput(operation, "")
     }
 
@@ -71,7 +71,7 @@ enum MembershipCommands {
         ("abortmove", "move", "Abort the move of a node"),
         ("abortremovenode", "remove", "Abort the removal of a dead node"),
     ].map { name, kind, summary in
-        NodetoolCommand(name, summary, operands: "[NODE]", 0...1, options: NodetoolCall.workOptions) {
+        NodetoolCommand(name, summary, operands: "[NODE]", 0...1, options: NodetoolCall.operationOptions) {
             (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] = node(call.operands.first) + .given(["kind": kind])
             return try await operate("/ring/abort", query, call)
@@ -81,14 +81,14 @@ enum MembershipCommands {
     private static let arrivals: [NodetoolCommand] = [
         NodetoolCommand(
             "move", "Move this node to new tokens; list all of them", operands: "[--] TOKEN…", 1...1_536,
-            options: NodetoolCall.workOptions
+            options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             NodetoolOutput(try await call.operate("/ring/move", .many("token", call.operands)), "")
         },
         NodetoolCommand(
             "bootstrap", "Resume a bootstrap whose node is down, or wait for one to finish", operands: "resume [NODE]",
             1...2,
-            options: NodetoolCall.workOptions
+            options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             guard call.operands[0] == "resume" else { throw .invalid("The only subcommand of bootstrap is resume.") }
             return NodetoolOutput(
@@ -99,7 +99,7 @@ enum MembershipCommands {
             options: [
                 .init(["--node"], value: "ID", "The host ID of the node."),
                 .init(["--ip"], value: "ADDRESS", "The address of the node."),
-            ] + NodetoolCall.workOptions
+            ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             guard let named = call.value("--node") ?? call.value("--ip") else {
                 throw .invalid("Either --node or --ip is required.")
@@ -116,7 +116,7 @@ enum MembershipCommands {
     private static let recoveries: [NodetoolCommand] = [
         NodetoolCommand(
             "forceringchange", "Continue a ring change that is waiting for dead nodes, using the live replicas",
-            operands: "[CHANGE | KEYSPACE]", 0...1, options: NodetoolCall.workOptions
+            operands: "[CHANGE | KEYSPACE]", 0...1, options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             NodetoolOutput(try await call.operate("/ring/proceed", .given(["change": call.operands.first])), "")
         },
@@ -138,7 +138,7 @@ enum MembershipCommands {
             "rebuild", "Stream all data that this node owns from other nodes, such as another datacenter",
             operands: "[DATACENTER]", 0...1,
             options: [.init(["-ks", "--keyspace"], value: "KEYSPACE", "Only this keyspace.")]
-                + NodetoolCall.workOptions
+                + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] = .given(["datacenter": call.operands.first])
             return try await operate("/ring/rebuild", query + .many("keyspace", call.values("-ks")), call)
@@ -149,7 +149,7 @@ enum MembershipCommands {
             options: [
                 .init(["-j", "--jobs"], value: "N", "Ignored: each shard runs one job at a time."),
                 .init(["-f", "--force"], "Also delete ranges that were never streamed to their new owners."),
-            ] + NodetoolCall.workOptions
+            ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             let force: [HTTPRequest.Parameter] = .given(["force": call.has("-f") ? "true" : nil])
             return NodetoolOutput(try await call.operate("/cleanup", .many("keyspace", call.operands) + force), "")
@@ -192,7 +192,7 @@ enum MembershipText {
             if change["is_aborting"].isTrue { line += ", aborting" }
             line += change["is_queued"].isTrue ? ", queued" : ", coordinated by \(change["driver"].plainText)"
             if change["share"] != .null, !change["is_queued"].isTrue {
-                line += ", \(FigureText.percent(change["share"].decimalValue, places: 1)) streamed"
+                line += ", \(NumberText.percent(change["share"].decimalValue, places: 1)) streamed"
             }
             let words: String = change["waits_for"].plainText
             return line + (words.isEmpty ? "" : ": \(words)") + "\n"

@@ -161,7 +161,7 @@ enum RepairCommands {
         _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> OperationReport {
         let isShown: Bool = !call.has("--no-progress") && (call.canRedraw || call.has("--progress"))
-        let progress: ProgressLine? = isShown ? ProgressLine(call.tell) : nil
+        let progress: ProgressLine? = isShown ? ProgressLine(call.writeError) : nil
         let hasBegun: Atomic<Bool> = Atomic(false)
         defer { progress?.erase() }
         do throws(AdminClientError) {

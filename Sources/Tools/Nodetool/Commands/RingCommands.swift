@@ -6,7 +6,7 @@ enum RingCommands {
     static let all: [NodetoolCommand] = nodes + cluster + messages
 
     /// Fetches a report and formats it.
-    private static func ask<Answer: Report>(
+    private static func fetchReport<Answer: Report>(
         _ call: NodetoolCall, _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Answer.Type,
         _ text: (Answer) -> String
     ) async throws(AdminClientError) -> NodetoolOutput {
@@ -26,14 +26,14 @@ enum RingCommands {
             ]
         ) { (call) throws(AdminClientError) in
             let sorting = try RingSorting(call.value("-s"), call.value("-o"))
-            return try await ask(call, "/status", .given(["keyspace": call.operands.first]), as: RingReport.self) {
+            return try await fetchReport(call, "/status", .given(["keyspace": call.operands.first]), as: RingReport.self) {
                 RingText.status($0, withPorts: call.withPorts, sorting)
             }
         },
         NodetoolCommand(
             "ring", "Show the token ring", operands: "[KEYSPACE]", 0...1, options: [resolving]
         ) { (call) throws(AdminClientError) in
-            try await ask(call, "/ring", .given(["keyspace": call.operands.first]), as: RingReport.self) {
+            try await fetchReport(call, "/ring", .given(["keyspace": call.operands.first]), as: RingReport.self) {
                 RingText.ring($0, withPorts: call.withPorts)
             }
         },
@@ -41,26 +41,26 @@ enum RingCommands {
             "info", "Show this node's load, uptime, memory and tokens",
             options: [.init(["-T", "--tokens"], "Show all tokens.")]
         ) { (call) throws(AdminClientError) in
-            try await ask(call, "/info", as: NodeReport.self) { NodeText.info($0, showsTokens: call.has("-T")) }
+            try await fetchReport(call, "/info", as: NodeReport.self) { NodeText.info($0, showsTokens: call.has("-T")) }
         },
         NodetoolCommand(
             "version", "Show this node's version",
             options: [.init(["-v", "--verbose"], "Also show the CQL and native protocol versions.")]
         ) { (call) throws(AdminClientError) in
-            try await ask(call, "/version", as: VersionReport.self) { NodeText.version($0, isVerbose: call.has("-v")) }
+            try await fetchReport(call, "/version", as: VersionReport.self) { NodeText.version($0, isVerbose: call.has("-v")) }
         },
     ]
 
     private static let cluster: [NodetoolCommand] = [
         NodetoolCommand("describecluster", "Show the cluster name, schema versions, node versions and keyspaces") {
             (call) throws(AdminClientError) in
-            try await ask(call, "/cluster", as: ClusterReport.self) {
+            try await fetchReport(call, "/cluster", as: ClusterReport.self) {
                 ClusterText.describe($0, withPorts: call.withPorts)
             }
         },
         NodetoolCommand("upgrade", "Show each node's release and whether a rollback is possible") {
             (call) throws(AdminClientError) in
-            try await ask(call, "/upgrade", as: UpgradeReport.self) { UpgradeText.text($0, withPorts: call.withPorts) }
+            try await fetchReport(call, "/upgrade", as: UpgradeReport.self) { UpgradeText.text($0, withPorts: call.withPorts) }
         },
         NodetoolCommand(
             "describering", "Show the token ranges of a keyspace and their replicas", operands: "KEYSPACE", 1...1
@@ -80,7 +80,7 @@ enum RingCommands {
             let query: [HTTPRequest.Parameter] = zip(["keyspace", "table", "key"], call.operands).map {
                 HTTPRequest.Parameter($0, $1)
             }
-            return try await ask(call, "/endpoints", query, as: ReplicasReport.self) { report in
+            return try await fetchReport(call, "/endpoints", query, as: ReplicasReport.self) { report in
                 report.endpoints.map { $0.text(withPort: call.withPorts) + "\n" }.joined()
             }
         },
@@ -100,13 +100,13 @@ enum RingCommands {
     private static let messages: [NodetoolCommand] = [
         NodetoolCommand("gossipinfo", "Show the gossip state of all nodes", options: [resolving]) {
             (call) throws(AdminClientError) in
-            try await ask(call, "/gossipinfo", as: GossipReport.self) {
+            try await fetchReport(call, "/gossipinfo", as: GossipReport.self) {
                 GossipText.states($0, withPorts: call.withPorts)
             }
         },
         NodetoolCommand("failuredetector", "Show the failure detector's state for each other node") {
             (call) throws(AdminClientError) in
-            try await ask(call, "/failuredetector", as: DetectorReport.self) {
+            try await fetchReport(call, "/failuredetector", as: DetectorReport.self) {
                 GossipText.detector($0, withPorts: call.withPorts)
             }
         },
@@ -127,7 +127,7 @@ enum RingCommands {
         },
         NodetoolCommand("listpendinghints", "Show the pending hints on this node, by target node") {
             (call) throws(AdminClientError) in
-            try await ask(call, "/hints/pending", as: PendingHintsReport.self) {
+            try await fetchReport(call, "/hints/pending", as: PendingHintsReport.self) {
                 HintText.pending($0, withPorts: call.withPorts)
             }
         },
@@ -140,7 +140,7 @@ enum RingCommands {
             return .done
         },
         NodetoolCommand("statushandoff", "Show whether hinted handoff is enabled") { (call) throws(AdminClientError) in
-            try await ask(call, "/hints", as: HandoffReport.self, HintText.handoff)
+            try await fetchReport(call, "/hints", as: HandoffReport.self, HintText.handoff)
         },
     ]
 }

@@ -71,39 +71,39 @@ enum SettingCommands {
 
     /// A throughput setting, with the name and unit of its commands.
     private struct Rate {
-        let word: String
+        let commandName: String
         let setting: String
         let unit: String
         let title: String
-        let what: String
+        let subject: String
     }
 
     private static let rates: [NodetoolCommand] = [
         Rate(
-            word: "compactionthroughput", setting: "compaction_throughput", unit: "MiB/s",
-            title: "Current compaction throughput", what: "total compaction throughput"),
+            commandName: "compactionthroughput", setting: "compaction_throughput", unit: "MiB/s",
+            title: "Current compaction throughput", subject: "total compaction throughput"),
         Rate(
-            word: "streamthroughput", setting: "stream_throughput_outbound", unit: "MiB/s",
-            title: "Current stream throughput", what: "outbound streaming throughput"),
+            commandName: "streamthroughput", setting: "stream_throughput_outbound", unit: "MiB/s",
+            title: "Current stream throughput", subject: "outbound streaming throughput"),
         Rate(
-            word: "interdcstreamthroughput", setting: "inter_dc_stream_throughput_outbound", unit: "MiB/s",
-            title: "Current inter-datacenter stream throughput", what: "inter-datacenter streaming throughput"),
+            commandName: "interdcstreamthroughput", setting: "inter_dc_stream_throughput_outbound", unit: "MiB/s",
+            title: "Current inter-datacenter stream throughput", subject: "inter-datacenter streaming throughput"),
         Rate(
-            word: "repairthroughput", setting: "repair_throughput", unit: "MiB/s",
-            title: "Current repair throughput", what: "repair validation throughput"),
+            commandName: "repairthroughput", setting: "repair_throughput", unit: "MiB/s",
+            title: "Current repair throughput", subject: "repair validation throughput"),
         Rate(
-            word: "hintedhandoffthrottlekb", setting: "hinted_handoff_throttle", unit: "KiB",
-            title: "Current hinted handoff throttle", what: "hint delivery throughput"),
+            commandName: "hintedhandoffthrottlekb", setting: "hinted_handoff_throttle", unit: "KiB",
+            title: "Current hinted handoff throttle", subject: "hint delivery throughput"),
         Rate(
-            word: "batchlogreplaythrottle", setting: "batchlog_replay_throttle", unit: "KiB",
-            title: "Batchlog replay throttle", what: "batchlog replay throughput"),
+            commandName: "batchlogreplaythrottle", setting: "batchlog_replay_throttle", unit: "KiB",
+            title: "Batchlog replay throttle", subject: "batchlog replay throughput"),
         Rate(
-            word: "snapshotthrottle", setting: "snapshot_links_per_second", unit: "",
-            title: "Current snapshot throttle", what: "snapshot hard links per second"),
+            commandName: "snapshotthrottle", setting: "snapshot_links_per_second", unit: "",
+            title: "Current snapshot throttle", subject: "snapshot hard links per second"),
     ].flatMap { rate in
         [
             NodetoolCommand(
-                "get" + rate.word, "Show the limit on \(rate.what)",
+                "get" + rate.commandName, "Show the limit on \(rate.subject)",
                 options: [
                     .init(["-d", "--precise-mib"], "Show decimal places."),
                     .init(["-m", "--mib"], "Ignored: the unit is fixed."),
@@ -118,7 +118,7 @@ enum SettingCommands {
                 return NodetoolOutput(setting, "\(rate.title): \(text)\n")
             },
             NodetoolCommand(
-                "set" + rate.word, "Limit \(rate.what); 0 for no limit",
+                "set" + rate.commandName, "Limit \(rate.subject); 0 for no limit",
                 operands: rate.unit.isEmpty ? "N" : "\(rate.unit)",
                 1...1,
                 options: [
@@ -214,8 +214,8 @@ enum SettingValue {
         }
         let value: Double = number * factor(own) / factor(unit)
         // A value rounded to 0 would read as "unlimited".
-        if value > 0, value < 1, !isPrecise { return FigureText.decimal(max(value, 0.001), places: 3) }
-        return isPrecise ? String(value) : FigureText.decimal(value, places: 0)
+        if value > 0, value < 1, !isPrecise { return NumberText.decimal(max(value, 0.001), places: 3) }
+        return isPrecise ? String(value) : NumberText.decimal(value, places: 0)
     }
 
     private static func parts(_ text: String) -> (number: Double, unit: String) {

@@ -15,7 +15,7 @@ enum SnapshotCommands {
                     ["-kt", "--kt-list", "-kc", "--kc.list"], value: "LIST", "Only these tables, as KEYSPACE.TABLE,…"),
                 .init(["-sf", "--skip-flush"], "Do not flush memtables first."),
                 .init(["--ttl"], value: "DURATION", "Delete the snapshot automatically after this time, such as 12h."),
-            ] + NodetoolCall.workOptions, { (call) throws(AdminClientError) in try await make(call) }),
+            ] + NodetoolCall.operationOptions, { (call) throws(AdminClientError) in try await make(call) }),
         NodetoolCommand(
             "listsnapshots", "List snapshots and their sizes",
             options: [

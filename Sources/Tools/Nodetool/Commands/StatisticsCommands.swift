@@ -51,7 +51,7 @@ enum StatisticsCommands {
             .tables(operands)
             + .given(["duration": duration, "size": call.value("-s"), "top": call.value("-k")])
         // The node responds only after the sampling period.
-        let patient = try await call.withPatience(for: duration)
+        let patient = try await call.withTimeout(for: duration)
         let json: JSONValue = try await patient.get("/toppartitions", query)
         let known: [String] = ["READS", "WRITES", "WRITE_SIZE"]
         let wanted: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? known
@@ -116,10 +116,10 @@ enum StatisticsCommands {
 
 extension NodetoolCall {
     /// Returns the same call with a timeout that exceeds the given duration in milliseconds.
-    func withPatience(for milliseconds: String?) async throws(AdminClientError) -> NodetoolCall {
+    func withTimeout(for milliseconds: String?) async throws(AdminClientError) -> NodetoolCall {
         let duration: Int = milliseconds.flatMap { Int($0) } ?? 10_000
         return NodetoolCall(
-            client: client.patient(for: .milliseconds(max(0, min(duration, 600_000)) + 30_000)), arguments: arguments,
-            tell: tell, canRedraw: canRedraw)
+            client: client.withTimeout(for: .milliseconds(max(0, min(duration, 600_000)) + 30_000)), arguments: arguments,
+            writeError: writeError, canRedraw: canRedraw)
     }
 }

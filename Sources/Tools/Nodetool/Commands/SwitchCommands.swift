@@ -15,7 +15,7 @@ enum SwitchCommands {
     }
 
     /// Creates a command that prints a one-line status.
-    private static func look(
+    private static func statusCommand(
         _ name: String, _ summary: String, _ path: String, _ words: @escaping @Sendable (JSONValue) -> String
     ) -> NodetoolCommand {
         NodetoolCommand(name, summary) { (call) throws(AdminClientError) in
@@ -32,14 +32,14 @@ enum SwitchCommands {
         options: [.init(["--wait"], value: "SECONDS", "Wait up to this long for it to become safe.")]
     ) { (call) throws(AdminClientError) in
         let wait: String = call.value("--wait") ?? "0"
-        let patient: AdminClient = call.client.patient(for: .seconds(30 + min(Int(wait) ?? 0, 3_600)))
+        let patient: AdminClient = call.client.withTimeout(for: .seconds(30 + min(Int(wait) ?? 0, 3_600)))
         let json: JSONValue = try await patient.get("/stop", .given(["wait": wait]), as: Document.self).json
         return NodetoolOutput(json, "This node may be stopped.\n")
     }
 
     private static let clients: [NodetoolCommand] = [
         stopping,
-        look("statusbinary", "Show whether the native transport is running", "/binary", running),
+        statusCommand("statusbinary", "Show whether the native transport is running", "/binary", running),
         change("enablebinary", "Enable the native transport", "/binary/enable"),
         change("disablebinary", "Disable the native transport and close client connections", "/binary/disable"),
     ]
@@ -49,7 +49,7 @@ enum SwitchCommands {
     ]
 
     private static let gossip: [NodetoolCommand] = [
-        look("statusgossip", "Show whether gossip is running", "/gossip", running),
+        statusCommand("statusgossip", "Show whether gossip is running", "/gossip", running),
         change("enablegossip", "Enable gossip", "/gossip/enable"),
         change("disablegossip", "Disable gossip; other nodes will mark this node down", "/gossip/disable"),
     ]
@@ -112,7 +112,7 @@ enum SwitchCommands {
     }
 
     private static let backup: [NodetoolCommand] = [
-        look("statusbackup", "Show whether incremental backups are enabled", "/backup", running),
+        statusCommand("statusbackup", "Show whether incremental backups are enabled", "/backup", running),
         backup(
             "enablebackup", "Enable incremental backups: hard-link flushed SSTables into the backups directory", "true"),
         backup("disablebackup", "Disable incremental backups", "false"),

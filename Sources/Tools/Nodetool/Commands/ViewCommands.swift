@@ -14,7 +14,7 @@ enum ViewCommands {
         },
         NodetoolCommand(
             "checkviews", "Compare materialized views with their base tables on all nodes, and fix what differs",
-            operands: "[KEYSPACE [VIEW | TABLE…]]", 0...1_000, options: NodetoolCall.workOptions
+            operands: "[KEYSPACE [VIEW | TABLE…]]", 0...1_000, options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             let json: JSONValue = try await call.operate("/views/check", .tables(call.operands))
             if call.has("--background") { return NodetoolOutput(json, "") }
@@ -34,7 +34,7 @@ enum ViewCommands {
         for node in json["nodes"].elements {
             let progress: String =
                 node["failure"] == .null
-                ? FigureText.percent(node["progress"].decimalValue, places: 0) : node["failure"].plainText
+                ? NumberText.percent(node["progress"].decimalValue, places: 0) : node["failure"].plainText
             table.add(node["address"].plainText, node["status"].plainText, progress)
         }
         var output: NodetoolOutput = NodetoolOutput(

@@ -15,7 +15,7 @@ package struct NodetoolArguments: Equatable, Sendable {
 
     /// An invalid command line.
     package struct Fault: Error, Equatable, Sendable {
-        package let words: String
+        package let message: String
     }
 
     package var host = "127.0.0.1"
@@ -39,11 +39,11 @@ package struct NodetoolArguments: Equatable, Sendable {
     package var certificateFile: String?
     package var keyFile: String?
     /// Whether to skip verification of the node's certificate.
-    package var trustsAnybody = false
+    package var skipsVerification = false
     package var request = Request.help(nil)
     package var operands: [String] = []
     /// Notes about options that have no effect, with the reasons.
-    package var remarks: [String] = []
+    package var warnings: [String] = []
     /// The command's flags that were given, by primary name.
     package var flags: [String] = []
     /// The command's options that were given with a value, by primary name.
@@ -62,9 +62,9 @@ package struct NodetoolArguments: Equatable, Sendable {
                 if argument == "--help" {
                     isHelp = true
                 } else if argument.hasPrefix("-D"), argument.contains("=") {
-                    remarks.append("\(argument) is ignored: it is a JVM option.")
+                    warnings.append("\(argument) is ignored: it is a JVM option.")
                 } else {
-                    try takeOption(argument, &rest, of: command)
+                    try parseOption(argument, &rest, of: command)
                 }
             } else if command == nil, !isHelp, argument == "help" {
                 isHelp = true
@@ -78,20 +78,20 @@ package struct NodetoolArguments: Equatable, Sendable {
             request = .help(command)
         } else if let command {
             request = .run(command)
-            if !usesTLS, trustFile != nil || trustsAnybody {
-                throw Fault(words: "--cafile and --insecure-no-verify require --ssl.")
+            if !usesTLS, trustFile != nil || skipsVerification {
+                throw Fault(message: "--cafile and --insecure-no-verify require --ssl.")
             }
             if !usesTLS, certificateFile != nil || keyFile != nil {
-                throw Fault(words: "--cert and --key require --ssl.")
+                throw Fault(message: "--cert and --key require --ssl.")
             }
-            if trustFile != nil, trustsAnybody {
-                throw Fault(words: "--cafile and --insecure-no-verify cannot be combined.")
+            if trustFile != nil, skipsVerification {
+                throw Fault(message: "--cafile and --insecure-no-verify cannot be combined.")
             }
             try checkOperands(of: command)
         }
         if let portOfHost {
             guard !isPortGiven || port == portOfHost else {
-                throw Fault(words: "-h specifies port \(portOfHost) and -p specifies \(port); use only one of them.")
+                throw Fault(message: "-h specifies port \(portOfHost) and -p specifies \(port); use only one of them.")
             }
             (port, isPortGiven) = (portOfHost, true)
         }
@@ -99,8 +99,8 @@ package struct NodetoolArguments: Equatable, Sendable {
 
     /// A negative number is an operand if the command has any. The node rejects `setcompactionthroughput -1`.
     private func isOperand(_ argument: String, of command: NodetoolCommand?) -> Bool {
-        guard let command, command.operandCounts.upperBound > 0 || !command.isPresent else { return false }
-        if !command.isPresent {
+        guard let command, command.operandCounts.upperBound > 0 || !command.isImplemented else { return false }
+        if !command.isImplemented {
             // An absent command ignores its arguments. Only global options apply, such as the output format.
             let name = String(argument.prefix { $0 != "=" })
             return !NodetoolArguments.optionsWithValue.contains(name)
@@ -109,42 +109,42 @@ package struct NodetoolArguments: Equatable, Sendable {
         return Double(argument) != nil && !command.options.contains { $0.names.contains(argument) }
     }
 
-    private mutating func takeOption(
+    private mutating func parseOption(
         _ argument: String, _ rest: inout ArraySlice<String>, of command: NodetoolCommand?
     ) throws(Fault) {
         let parts: [Substring] = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         let isJoined: Bool = argument.hasPrefix("--") && parts.count == 2
         let name: String = isJoined ? String(parts[0]) : argument
         if let option = command?.options.first(where: { $0.names.contains(name) }), option.value != nil || !isJoined {
-            if option.isNeedless { remarks.append("\(name) has no effect: \(option.meaning)") }
+            if option.isIgnored { warnings.append("\(name) has no effect: \(option.help)") }
             if option.value == nil { return flags.append(option.names[0]) }
             guard let value = isJoined ? String(parts[1]) : rest.popFirst() else {
-                throw Fault(words: "The option \(name) needs a value.")
+                throw Fault(message: "The option \(name) needs a value.")
             }
             return values.append(HTTPRequest.Parameter(option.names[0], value))
         }
         if NodetoolArguments.switches.contains(name), !isJoined {
             switch name {
             case "--ssl": usesTLS = true
-            case "--insecure-no-verify": trustsAnybody = true
+            case "--insecure-no-verify": skipsVerification = true
             default: printsPorts = true
             }
             return
         }
         guard NodetoolArguments.optionsWithValue.contains(name) else {
-            throw Fault(words: "There is no option \(name)\(command.map { " of \($0.name)" } ?? "").")
+            throw Fault(message: "There is no option \(name)\(command.map { " of \($0.name)" } ?? "").")
         }
         guard let value = isJoined ? String(parts[1]) : rest.popFirst() else {
-            throw Fault(words: "The option \(name) needs a value.")
+            throw Fault(message: "The option \(name) needs a value.")
         }
         switch name {
-        case "-h", "--host": try takeHost(value)
+        case "-h", "--host": try parseHost(value)
         case "-p", "--port":
             port = try NodetoolArguments.port(value)
             isPortGiven = true
         case "-F", "--format":
             guard let known = Format(rawValue: value) else {
-                throw Fault(words: "The format must be table, json or yaml, not \(value).")
+                throw Fault(message: "The format must be table, json or yaml, not \(value).")
             }
             format = known
         case "-u", "--username": user = value
@@ -157,25 +157,25 @@ package struct NodetoolArguments: Equatable, Sendable {
     }
 
     /// Parses `HOST`, `HOST:PORT`, `[ADDRESS]:PORT` or an IPv6 address.
-    private mutating func takeHost(_ text: String) throws(Fault) {
+    private mutating func parseHost(_ text: String) throws(Fault) {
         (host, portOfHost, isHostGiven) = (text, nil, true)
         var rest = Substring(text)
         if text.hasPrefix("["), let end = text.firstIndex(of: "]") {
             host = String(text[..<end].dropFirst())
             rest = text[end...].dropFirst()
             guard !host.isEmpty, rest.isEmpty || rest.hasPrefix(":") else {
-                throw Fault(words: "\(text) is not a host.")
+                throw Fault(message: "\(text) is not a host.")
             }
         }
         let parts: [Substring] = rest.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count == 2 else { return }
         if !text.hasPrefix("[") { host = String(parts[0]) }
-        guard !host.isEmpty else { throw Fault(words: "\(text) is not a host.") }
+        guard !host.isEmpty else { throw Fault(message: "\(text) is not a host.") }
         portOfHost = try NodetoolArguments.port(String(parts[1]))
     }
 
     private static func port(_ text: String) throws(Fault) -> UInt16 {
-        guard let number = UInt16(text), number > 0 else { throw Fault(words: "\(text) is not a port.") }
+        guard let number = UInt16(text), number > 0 else { throw Fault(message: "\(text) is not a port.") }
         return number
     }
 
@@ -190,13 +190,13 @@ package struct NodetoolArguments: Equatable, Sendable {
         let names: [String] = NodetoolCommand.all.map(\.name)
         guard let nearest = EditDistance.nearest(to: name, among: names),
             EditDistance.between(name, nearest) <= max(2, name.utf8.count / 3)
-        else { throw Fault(words: "There is no command \(name).") }
-        throw Fault(words: "There is no command \(name). Did you mean \(nearest)?")
+        else { throw Fault(message: "There is no command \(name).") }
+        throw Fault(message: "There is no command \(name). Did you mean \(nearest)?")
     }
 
     private func checkOperands(of command: NodetoolCommand) throws(Fault) {
         if command.operandCounts.contains(operands.count) { return }
-        if command.operands.isEmpty { throw Fault(words: "\(command.name) takes no arguments.") }
-        throw Fault(words: "\(command.name) takes the arguments \(command.operands).")
+        if command.operands.isEmpty { throw Fault(message: "\(command.name) takes no arguments.") }
+        throw Fault(message: "\(command.name) takes the arguments \(command.operands).")
     }
 }

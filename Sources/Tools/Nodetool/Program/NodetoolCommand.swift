@@ -8,15 +8,15 @@ package struct NodetoolCommand: Sendable, Equatable {
         package let names: [String]
         /// The value's placeholder in the help; nil for a flag.
         package let value: String?
-        package let meaning: String
+        package let help: String
         /// Whether it is accepted only for compatibility with Cassandra. `meaning` then says why it has no effect.
-        let isNeedless: Bool
+        let isIgnored: Bool
 
         init(_ names: [String], value: String? = nil, _ meaning: String, isNeedless: Bool = false) {
             self.names = names
             self.value = value
-            self.meaning = meaning
-            self.isNeedless = isNeedless
+            self.help = meaning
+            self.isIgnored = isNeedless
         }
     }
 
@@ -24,11 +24,11 @@ package struct NodetoolCommand: Sendable, Equatable {
     typealias Work = @Sendable (NodetoolCall) async throws(AdminClientError) -> NodetoolOutput
 
     enum Action: Sendable {
-        case ask(Work)
+        case request(Work)
         /// The command has nothing to do, for the given reason.
-        case needless(String)
+        case unnecessary(String)
         /// The command is not supported, for the given reason.
-        case impossible(String)
+        case unsupported(String)
     }
 
     package let name: String
@@ -51,7 +51,7 @@ package struct NodetoolCommand: Sendable, Equatable {
         self.operands = operands
         self.operandCounts = operandCounts
         self.options = options
-        self.action = .ask(work)
+        self.action = .request(work)
     }
 
     /// Creates a Cassandra command that is unnecessary or unsupported in Martlet.
@@ -63,13 +63,13 @@ package struct NodetoolCommand: Sendable, Equatable {
         self.options = []
         self.action = action
         switch action {
-        case .needless(let sentence), .impossible(let sentence): summary = sentence
-        case .ask: summary = ""
+        case .unnecessary(let sentence), .unsupported(let sentence): summary = sentence
+        case .request: summary = ""
         }
     }
 
     /// Whether the command is implemented.
-    var isPresent: Bool { if case .ask = action { true } else { false } }
+    var isImplemented: Bool { if case .request = action { true } else { false } }
 
     package static func == (left: NodetoolCommand, right: NodetoolCommand) -> Bool { left.name == right.name }
 
@@ -86,8 +86,8 @@ package struct NodetoolCommand: Sendable, Equatable {
 
     /// The implemented commands, sorted by name.
     package static let all: [NodetoolCommand] =
-        (RingCommands.all + FileCommands.all + SnapshotCommands.all + StatisticsCommands.all + SettingCommands.all
-        + NetworkCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all
+        (RingCommands.all + SSTableCommands.all + SnapshotCommands.all + StatisticsCommands.all + SettingCommands.all
+        + CIDRGroupCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all
         + BackupCommands.all + GuardrailCommands.all + ViewCommands.all)
         .sorted {
             $0.name < $1.name
@@ -122,7 +122,7 @@ struct NodetoolCall: Sendable {
     let client: AdminClient
     let arguments: NodetoolArguments
     /// Prints progress.
-    let tell: @Sendable (String) -> Void
+    let writeError: @Sendable (String) -> Void
     /// Whether a progress line may overwrite the previous one.
     let canRedraw: Bool
 
@@ -151,11 +151,11 @@ struct NodetoolCall: Sendable {
     ) async throws(AdminClientError) -> JSONValue {
         if has("--background") {
             let json: JSONValue = try await post(path, query + [HTTPRequest.Parameter("wait", "false")])
-            self.tell(
+            self.writeError(
                 "Running in the background as \(json["id"].plainText); 'nodetool operations' shows its progress.\n")
             return json
         }
-        let progress: ProgressLine? = has("--progress") ? ProgressLine(tell) : nil
+        let progress: ProgressLine? = has("--progress") ? ProgressLine(writeError) : nil
         let report: OperationReport = try await client.operate(path, query) { report in
             progress?.append(OperationText.line(report))
         }
@@ -166,7 +166,7 @@ struct NodetoolCall: Sendable {
     }
 
     /// The options of all long-running commands.
-    static let workOptions: [NodetoolCommand.Option] = [
+    static let operationOptions: [NodetoolCommand.Option] = [
         NodetoolCommand.Option(["--progress"], "Print progress to standard error."),
         NodetoolCommand.Option(["--background"], "Return immediately; 'operations' shows the progress."),
     ]

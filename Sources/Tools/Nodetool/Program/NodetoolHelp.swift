@@ -2,7 +2,7 @@ import Administration
 
 /// The help text of nodetool.
 enum NodetoolHelp {
-    static let whole: String = {
+    static let overview: String = {
         var lines: [String] = [
             "usage: nodetool [-h HOST] [-p PORT] [-pp] [-F table|json|yaml] COMMAND [ARGUMENT…]", "", "Commands:",
         ]
@@ -25,13 +25,13 @@ enum NodetoolHelp {
     }()
 
     static func text(of command: NodetoolCommand) -> String {
-        guard command.isPresent else { return command.summary + "\n" }
+        guard command.isImplemented else { return command.summary + "\n" }
         var lines: [String] = ["usage: \(command.usage)", "", command.summary + "."]
         if !command.aliases.isEmpty { lines.append("Aliases: \(command.aliases.joined(separator: ", ")).") }
         if !command.options.isEmpty { lines.append("") }
         for option in command.options {
             let names: String = option.names.joined(separator: ", ") + (option.value.map { " \($0)" } ?? "")
-            lines.append("    " + TextTable.padded(names, 34) + " " + option.meaning)
+            lines.append("    " + TextTable.padded(names, 34) + " " + option.help)
         }
         lines += ["", "Global options:"]
         return (lines + options).joined(separator: "\n") + "\n"

@@ -5,7 +5,7 @@ package import Environment
 /// The nodetool program: sends a request to one node's admin port and prints the response as text, JSON or YAML.
 package struct NodetoolProgram: Sendable {
     /// An admin endpoint that is known without being specified.
-    package struct Place: Equatable, Sendable {
+    package struct LocalAdminEndpoint: Equatable, Sendable {
         let host: String
         let port: UInt16
 
@@ -19,12 +19,12 @@ package struct NodetoolProgram: Sendable {
     private let write: @Sendable (String) -> Void
     private let writeError: @Sendable (String) -> Void
     private let isErrorTerminal: Bool
-    private let nearby: [Place]
-    private let person: NodetoolPerson
+    private let localNodes: [LocalAdminEndpoint]
+    private let credentialSource: NodetoolCredentials
 
     /// Exit statuses: success, usage error, failure and failed check.
     private static let done: Int32 = 0
-    private static let misused: Int32 = 1
+    private static let usageError: Int32 = 1
     private static let failed: Int32 = 2
     private static let failedCheck: Int32 = 3
 
@@ -34,13 +34,13 @@ package struct NodetoolProgram: Sendable {
     ///   - person: provides credentials that the command line lacks.
     ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
-        host: Host, nearby: [Place] = [], person: NodetoolPerson = NodetoolPerson(), isErrorTerminal: Bool = true,
+        host: Host, nearby: [LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(), isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
     ) {
         self.host = host
         self.isErrorTerminal = isErrorTerminal
-        self.nearby = nearby
-        self.person = person
+        self.localNodes = nearby
+        self.credentialSource = person
         self.write = write
         self.writeError = writeError
     }
@@ -54,14 +54,14 @@ package struct NodetoolProgram: Sendable {
         do throws(NodetoolArguments.Fault) {
             parsed = try NodetoolArguments(arguments)
         } catch {
-            writeError("nodetool: \(error.words)\nSee 'nodetool help' or 'nodetool help COMMAND'.\n")
-            return NodetoolProgram.misused
+            writeError("nodetool: \(error.message)\nSee 'nodetool help' or 'nodetool help COMMAND'.\n")
+            return NodetoolProgram.usageError
         }
-        if !parsed.isPortGiven, let place = nearby.first(where: { !parsed.isHostGiven || $0.host == parsed.host }) {
+        if !parsed.isPortGiven, let place = localNodes.first(where: { !parsed.isHostGiven || $0.host == parsed.host }) {
             (parsed.host, parsed.port) = (place.host, place.port)
         }
         switch parsed.request {
-        case .help(nil): write(NodetoolHelp.whole)
+        case .help(nil): write(NodetoolHelp.overview)
         case .help(let command?): write(NodetoolHelp.text(of: command))
         case .run(let command): return await run(command, parsed)
         }
@@ -69,7 +69,7 @@ package struct NodetoolProgram: Sendable {
     }
 
     /// Returns the message to print on interruption; nil if no operation continues on the node.
-    package static func farewell(_ arguments: [String]) -> String? {
+    package static func interruptionMessage(_ arguments: [String]) -> String? {
         guard let parsed = try? NodetoolArguments(arguments), case .run(let command) = parsed.request,
             command.options.contains(where: { $0.names == ["--background"] }), !parsed.flags.contains("--status")
         else { return nil }
@@ -86,22 +86,22 @@ package struct NodetoolProgram: Sendable {
     }
 
     private func run(_ command: NodetoolCommand, _ arguments: NodetoolArguments) async -> Int32 {
-        for remark in arguments.remarks { writeError("nodetool: \(remark)\n") }
+        for remark in arguments.warnings { writeError("nodetool: \(remark)\n") }
         switch command.action {
-        case .needless(let sentence):
+        case .unnecessary(let sentence):
             show(NodetoolOutput(.record(["message": .string(sentence)]), sentence + "\n"), arguments.format)
-        case .impossible(let sentence):
+        case .unsupported(let sentence):
             writeError("nodetool: \(sentence)\n")
             return NodetoolProgram.failed
-        case .ask(let work):
+        case .request(let work):
             do throws(AdminClientError) {
-                let output: NodetoolOutput = try await answer(work, arguments)
+                let output: NodetoolOutput = try await execute(work, arguments)
                 show(output, arguments.format)
                 if output.failsCheck { return NodetoolProgram.failedCheck }
             } catch {
-                writeError("nodetool: \(NodetoolProgram.words(error, arguments))\n")
+                writeError("nodetool: \(NodetoolProgram.message(error, arguments))\n")
                 switch error {
-                case .invalid, .unauthorized: return NodetoolProgram.misused
+                case .invalid, .unauthorized: return NodetoolProgram.usageError
                 default: return NodetoolProgram.failed
                 }
             }
@@ -111,7 +111,7 @@ package struct NodetoolProgram: Sendable {
 
     /// Runs the command. If the node requires credentials that the command line lacks, obtains them and retries. The
     /// retry is safe because the node has done nothing yet.
-    private func answer(
+    private func execute(
         _ work: NodetoolCommand.Work, _ arguments: NodetoolArguments
     ) async throws(AdminClientError) -> NodetoolOutput {
         let security: (any TransportSecurity)? = try await self.security(arguments)
@@ -122,10 +122,10 @@ package struct NodetoolProgram: Sendable {
                 security: security, host: host)
             do throws(AdminClientError) {
                 return try await work(
-                    NodetoolCall(client: client, arguments: arguments, tell: writeError, canRedraw: isErrorTerminal))
+                    NodetoolCall(client: client, arguments: arguments, writeError: writeError, canRedraw: isErrorTerminal))
             } catch {
                 guard case .unauthorized(let reason) = error, credentials == nil else { throw error }
-                guard let found = person.credentials() else {
+                guard let found = credentialSource.credentials() else {
                     throw .unauthorized(
                         "\(reason) Use -u NAME and -pwf FILE, or set MARTLET_USERNAME and MARTLET_PASSWORD.")
                 }
@@ -151,7 +151,7 @@ package struct NodetoolProgram: Sendable {
         }
         if let password = arguments.password { return AdminClient.Credentials(user: user, password: password) }
         guard let path = arguments.passwordFile else {
-            if let known = person.credentials(of: user) { return known }
+            if let known = credentialSource.credentials(of: user) { return known }
             throw .invalid("A username requires a password: -pw PASSWORD, -pwf FILE or MARTLET_PASSWORD.")
         }
         let text = String(decoding: try await bytes(of: path, "password file"), as: UTF8.self)
@@ -182,7 +182,7 @@ package struct NodetoolProgram: Sendable {
         guard arguments.usesTLS else { return nil }
         var wanted = ClientSecurity()
         wanted.hostName = arguments.host
-        wanted.verification = arguments.trustsAnybody ? .none : .full
+        wanted.verification = arguments.skipsVerification ? .none : .full
         if let path = arguments.trustFile { wanted.trusted = try await bytes(of: path, "--cafile file") }
         let certificateFile: String? = arguments.certificateFile ?? arguments.keyFile
         if let certificateFile {
@@ -205,11 +205,11 @@ package struct NodetoolProgram: Sendable {
     }
 
     /// Returns the error message with a hint about the relevant options.
-    private static func words(_ error: AdminClientError, _ arguments: NodetoolArguments) -> String {
+    private static func message(_ error: AdminClientError, _ arguments: NodetoolArguments) -> String {
         switch error {
-        case .mute where arguments.usesTLS:
+        case .noResponse where arguments.usesTLS:
             "\(error) If its admin port requires a client certificate, pass a trusted one with --cert FILE and --key FILE."
-        case .mute: "\(error) If its admin port requires TLS, use --ssl."
+        case .noResponse: "\(error) If its admin port requires TLS, use --ssl."
         case .insecure(let host, let port, .untrustedPeer):
             "The certificate of \(host):\(port) is not trusted; pass the CA certificates with --cafile FILE."
         default: "\(error)"

@@ -24,6 +24,6 @@ enum BackupText {
 
     private static func value(_ member: JSONValue.Member) -> String? {
         if member.value == .null || member.value == .string("") { return nil }
-        return member.name.contains("bytes") ? FigureText.byteCount(member.value.integerValue) : member.value.plainText
+        return member.name.contains("bytes") ? NumberText.byteCount(member.value.integerValue) : member.value.plainText
     }
 }

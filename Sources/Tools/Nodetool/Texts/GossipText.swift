@@ -23,7 +23,7 @@ enum GossipText {
     static func detector(_ report: DetectorReport, withPorts: Bool) -> String {
         var text: String = TextTable.leftPadded("Endpoint", 10) + "," + TextTable.leftPadded("Phi", 16) + "\n"
         for node in report.nodes {
-            let phi: String = FigureText.decimal(node.phi, places: 8)
+            let phi: String = NumberText.decimal(node.phi, places: 8)
             text += TextTable.leftPadded("/" + node.endpoint.text(withPort: withPorts), 10)
             text += "," + TextTable.leftPadded(phi, 16) + "\n"
         }

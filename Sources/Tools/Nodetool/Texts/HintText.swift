@@ -18,7 +18,7 @@ enum HintText {
                 target.id, target.endpoint?.text(withPort: withPorts) ?? "Unknown", target.rack ?? "Unknown",
                 target.datacenter ?? "Unknown", target.endpoint == nil ? "Unknown" : target.isUp ? "UP" : "DOWN",
                 String(target.fileCount), time(target.newestMicroseconds), time(target.oldestMicroseconds),
-                FigureText.byteCount(target.byteCount))
+                NumberText.byteCount(target.byteCount))
         }
         return table.text()
     }

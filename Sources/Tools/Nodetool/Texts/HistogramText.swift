@@ -43,7 +43,7 @@ enum HistogramText {
     }
 
     private static func decimal(_ distribution: JSONValue, _ key: String) -> String {
-        distribution == .null ? "NaN" : FigureText.decimal(distribution[key].decimalValue, places: 2)
+        distribution == .null ? "NaN" : NumberText.decimal(distribution[key].decimalValue, places: 2)
     }
 
     private static func whole(_ distribution: JSONValue, _ key: String) -> String {

@@ -31,7 +31,7 @@ enum NetworkText {
     }
 
     private static func peers(_ report: NetworkReport, isHuman: Bool, _ withPorts: Bool) -> String {
-        func bytes(_ count: Int) -> String { isHuman ? FigureText.byteCount(count) : String(count) }
+        func bytes(_ count: Int) -> String { isHuman ? NumberText.byteCount(count) : String(count) }
         var table = TextTable(separator: "  ")
         table.add(
             "Peer", "Lane", "Connections", "Sent", "Sent bytes", "Received", "Received bytes", "Timed out", "Failed",

@@ -6,7 +6,7 @@ enum NodeText {
         var lines: [(String, String)] = [
             ("ID", report.id), ("Gossip active", String(report.isGossiping)),
             ("Native Transport active", String(report.isServingClients)),
-            ("Load", FigureText.byteCount(report.loadByteCount)),
+            ("Load", NumberText.byteCount(report.loadByteCount)),
             ("Generation No", String(report.isGossiping ? report.generation : 0)),
             ("Uptime (seconds)", String(report.uptimeSeconds)),
         ]
@@ -21,12 +21,12 @@ enum NodeText {
         if let cache = report.cache {
             let requests: Int = cache.hitCount + cache.missCount
             let rate: String =
-                requests == 0 ? "NaN" : FigureText.decimal(Double(cache.hitCount) / Double(requests), places: 3)
+                requests == 0 ? "NaN" : NumberText.decimal(Double(cache.hitCount) / Double(requests), places: 3)
             lines.append(
                 (
                     "Chunk Cache",
-                    "entries \(cache.entryCount), size \(FigureText.byteCount(cache.byteCount)), capacity "
-                        + "\(FigureText.byteCount(cache.byteLimit)), \(cache.missCount) misses, \(requests) requests, "
+                    "entries \(cache.entryCount), size \(NumberText.byteCount(cache.byteCount)), capacity "
+                        + "\(NumberText.byteCount(cache.byteLimit)), \(cache.missCount) misses, \(requests) requests, "
                         + "\(rate) hit rate"
                 ))
         }
@@ -67,6 +67,6 @@ enum NodeText {
     }
 
     private static func megabytes(_ byteCount: Int) -> String {
-        FigureText.decimal(Double(byteCount) / 1_048_576, places: 2)
+        NumberText.decimal(Double(byteCount) / 1_048_576, places: 2)
     }
 }

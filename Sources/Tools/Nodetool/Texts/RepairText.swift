@@ -50,7 +50,7 @@ enum RepairText {
         guard parts.count >= 5, parts[1...].allSatisfy({ Int($0) != nil }), let bytes = Int(parts[4]) else {
             return nil
         }
-        var line = "\(parts[2]) rows compared, \(parts[3]) streamed (\(FigureText.byteCount(bytes)))"
+        var line = "\(parts[2]) rows compared, \(parts[3]) streamed (\(NumberText.byteCount(bytes)))"
         if parts.count > 5, let left = Int(parts[5]) { line += ", \(duration(left)) left" }
         return line
     }

@@ -2,7 +2,7 @@ import Administration
 
 /// Formats the output of `status` and `ring` as Cassandra does, because scripts parse it.
 enum RingText {
-    static func status(_ report: RingReport, withPorts: Bool, _ sorting: RingSorting = .usual) -> String {
+    static func status(_ report: RingReport, withPorts: Bool, _ sorting: RingSorting = .byAddress) -> String {
         // If every node has one token, show the token; otherwise show the token count.
         let hasOneToken: Bool = !report.nodes.isEmpty && report.nodes.allSatisfy { $0.tokens.count == 1 }
         let owns: String = report.isOwnershipEffective ? "Owns (effective)" : "Owns"
@@ -16,8 +16,8 @@ enum RingText {
             }
             for node in sorting.sorted(report.nodes.filter { $0.datacenter == datacenter }) {
                 let letters: String = (node.isUp ? "U" : "D") + String(node.state.letter)
-                let load: String = node.loadByteCount.map(FigureText.byteCount) ?? "?"
-                let owned: String = node.owned.map { FigureText.percent($0, places: 1) } ?? "?"
+                let load: String = node.loadByteCount.map(NumberText.byteCount) ?? "?"
+                let owned: String = node.owned.map { NumberText.percent($0, places: 1) } ?? "?"
                 let address: String = node.endpoint.text(withPort: withPorts)
                 if hasOneToken {
                     table.add(letters, address, load, owned, node.id, String(node.tokens[0]), node.rack)
@@ -35,12 +35,12 @@ enum RingText {
                 title + "\n" + String(repeating: "=", count: title.count)
                     + "\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n" + table.text(widths: widths))
         }
-        return parts.joined(separator: "\n") + "\n" + note(report) + conditions(report, withPorts: withPorts)
-            + report.openDoors.map { "Warning: \($0)\n" }.joined()
+        return parts.joined(separator: "\n") + "\n" + note(report) + healthNotes(report, withPorts: withPorts)
+            + report.unprotectedPorts.map { "Warning: \($0)\n" }.joined()
     }
 
     /// Returns notes on the health of live nodes that are degraded.
-    private static func conditions(_ report: RingReport, withPorts: Bool) -> String {
+    private static func healthNotes(_ report: RingReport, withPorts: Bool) -> String {
         report.nodes.compactMap { node in
             node.condition.map { "Note: \(node.endpoint.text(withPort: withPorts)) \($0)\n" }
         }.joined()
@@ -62,10 +62,10 @@ enum RingText {
             // The ring wraps around: its last token precedes its first.
             text += places.count > 1 ? line(["", "", "", "", "", "", String(places[places.count - 1].token)]) : "\n"
             for (token, node) in places {
-                let load: String = node.loadByteCount.map(FigureText.byteCount) ?? "?"
-                let owned: String = node.owned.map { FigureText.percent($0, places: 2) } ?? "?"
+                let load: String = node.loadByteCount.map(NumberText.byteCount) ?? "?"
+                let owned: String = node.owned.map { NumberText.percent($0, places: 2) } ?? "?"
                 text += line([
-                    node.endpoint.text(withPort: withPorts), node.rack, node.isUp ? "Up" : "Down", node.state.word,
+                    node.endpoint.text(withPort: withPorts), node.rack, node.isUp ? "Up" : "Down", node.state.displayName,
                     load, owned, String(token),
                 ])
             }
@@ -106,7 +106,7 @@ struct RingSorting {
     private let isDescending: Bool
 
     /// By address.
-    static let usual = RingSorting(.ip, isDescending: false)
+    static let byAddress = RingSorting(.ip, isDescending: false)
 
     private init(_ key: Key, isDescending: Bool) {
         self.key = key

@@ -20,10 +20,10 @@ enum StreamText {
     /// Formats one block for each operation, with a section for each peer.
     private static func operations(_ streams: [JSONValue], isHuman: Bool, withPorts: Bool) -> String {
         var text = ""
-        for stream in firsts(streams, by: ["id", "title"]) {
+        for stream in distinct(streams, by: ["id", "title"]) {
             text += "\(stream["title"].plainText) \(stream["id"].plainText)\n"
             let own: [JSONValue] = streams.filter { $0["id"] == stream["id"] && $0["title"] == stream["title"] }
-            for peer in firsts(own, by: ["peer", "port"]) {
+            for peer in distinct(own, by: ["peer", "port"]) {
                 text += "    /\(address(peer, withPorts))\n"
                 let withPeer: [JSONValue] = own.filter { $0["peer"] == peer["peer"] && $0["port"] == peer["port"] }
                 for (direction, words) in [("receiving", ("Receiving", "received")), ("sending", ("Sending", "sent"))] {
@@ -35,7 +35,7 @@ enum StreamText {
         return text
     }
 
-    private static func firsts(_ streams: [JSONValue], by names: [String]) -> [JSONValue] {
+    private static func distinct(_ streams: [JSONValue], by names: [String]) -> [JSONValue] {
         var found: [JSONValue] = []
         for stream in streams where !found.contains(where: { known in names.allSatisfy { known[$0] == stream[$0] } }) {
             found.append(stream)
@@ -80,7 +80,7 @@ enum StreamText {
             // The totals are estimates, which the transferred amounts may exceed.
             let wholeBytes: Int = max(bytes, byteTotal)
             let wholeFiles: Int = max(files, fileTotal)
-            func size(_ count: Int) -> String { isHuman ? FigureText.byteCount(count) : "\(count) bytes" }
+            func size(_ count: Int) -> String { isHuman ? NumberText.byteCount(count) : "\(count) bytes" }
             var text: String = "        \(verb) \(wholeFiles) files, \(size(wholeBytes)) total. "
             text += "Already \(participle) \(files) files (\(percent(files, wholeFiles))), "
             text += "\(size(bytes)) total (\(percent(bytes, wholeBytes)))\n"
@@ -93,7 +93,7 @@ enum StreamText {
         }
 
         private func percent(_ part: Int, _ whole: Int) -> String {
-            FigureText.percent(whole == 0 ? 1 : Double(part) / Double(whole), places: 2)
+            NumberText.percent(whole == 0 ? 1 : Double(part) / Double(whole), places: 2)
         }
     }
 }

@@ -119,10 +119,10 @@ enum TableStatisticsText {
             let shown: String
             switch figure.form {
             case .count: shown = value.plainText
-            case .bytes: shown = isHuman ? FigureText.byteCount(value.integerValue) : value.plainText
+            case .bytes: shown = isHuman ? NumberText.byteCount(value.integerValue) : value.plainText
             case .milliseconds: shown = milliseconds(value) + " ms"
-            case .ratio: shown = FigureText.decimal(value.decimalValue, places: 5)
-            case .decimal: shown = value == .null ? "NaN" : FigureText.decimal(value.decimalValue, places: 3)
+            case .ratio: shown = NumberText.decimal(value.decimalValue, places: 5)
+            case .decimal: shown = value == .null ? "NaN" : NumberText.decimal(value.decimalValue, places: 3)
             }
             return "\(margin)\(figure.label): \(shown)\n"
         }.joined()
@@ -130,6 +130,6 @@ enum TableStatisticsText {
 
     /// A latency without samples is shown as NaN.
     private static func milliseconds(_ value: JSONValue) -> String {
-        value == .null ? "NaN" : FigureText.decimal(value.decimalValue, places: 3)
+        value == .null ? "NaN" : NumberText.decimal(value.decimalValue, places: 3)
     }
 }

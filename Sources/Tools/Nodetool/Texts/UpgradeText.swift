@@ -11,11 +11,11 @@ enum UpgradeText {
                 node.endpoint.text(withPort: withPorts), node.isUp ? "up" : "down", release,
                 node.formats.map { "\($0)" } ?? "?")
         }
-        return table.text() + "\n" + sentences(report, withPorts).map { $0 + "\n" }.joined()
+        return table.text() + "\n" + statusLines(report, withPorts).map { $0 + "\n" }.joined()
     }
 
-    private static func sentences(_ report: UpgradeReport, _ withPorts: Bool) -> [String] {
-        guard report.canGoBack else {
+    private static func statusLines(_ report: UpgradeReport, _ withPorts: Bool) -> [String] {
+        guard report.canRollBack else {
             return [
                 "The cluster writes format version \(report.written), the newest that its nodes support. A node "
                     + "can run any release that supports it."
@@ -24,7 +24,7 @@ enum UpgradeText {
         var sentences: [String] = [
             "The cluster writes format version \(report.written): each node can be rolled back to the previous release."
         ]
-        if let time = report.goesOnAt {
+        if let time = report.switchTime {
             sentences.append(
                 "It switches to the newer format at \(time), unless a node starts or stops first. After that, rollback is impossible."
             )

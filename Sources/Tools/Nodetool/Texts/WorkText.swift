@@ -30,7 +30,7 @@ enum StageText {
 enum CompactionText {
     static func running(_ json: JSONValue, isHuman: Bool, asTable: Bool) -> String {
         func bytes(_ value: JSONValue) -> String {
-            isHuman ? FigureText.byteCount(value.integerValue) : value.plainText
+            isHuman ? NumberText.byteCount(value.integerValue) : value.plainText
         }
         var head = TextTable(separator: " ")
         head.add("concurrent compactors", json["concurrent_compactors"].plainText)
@@ -40,7 +40,7 @@ enum CompactionText {
         }
         if json["pending_files"].integerValue > 0 {
             let files: String = json["pending_files"].plainText
-            head.add("SSTables to compact", "\(files) of \(FigureText.byteCount(json["pending_bytes"].integerValue))")
+            head.add("SSTables to compact", "\(files) of \(NumberText.byteCount(json["pending_bytes"].integerValue))")
         }
         if json["slowed_shards"].integerValue > 0 {
             head.add(
@@ -55,7 +55,7 @@ enum CompactionText {
         let throughput: Int = json["compaction_throughput"].integerValue
         head.add(
             "compaction throughput (MiB/s)",
-            throughput == 0 ? "unlimited" : FigureText.decimal(Double(throughput) / 1_048_576, places: 1))
+            throughput == 0 ? "unlimited" : NumberText.decimal(Double(throughput) / 1_048_576, places: 1))
         let running: [JSONValue] = json["compactions"].elements
         var text: String = head.text(widths: [40, 1])
         if running.isEmpty { return text }
@@ -74,13 +74,13 @@ enum CompactionText {
             if asTable {
                 table.add(
                     entry["keyspace"].plainText, entry["table"].plainText, entry["id"].plainText,
-                    FigureText.percent(ratio, places: 2), kind.lowercased(), entry["completed"].plainText,
+                    NumberText.percent(ratio, places: 2), kind.lowercased(), entry["completed"].plainText,
                     entry["sstables"].plainText, entry["total"].plainText, entry["unit"].plainText)
             } else {
                 table.add(
                     entry["id"].plainText, kind, entry["keyspace"].plainText, entry["table"].plainText,
                     bytes(entry["completed"]), bytes(entry["total"]), entry["unit"].plainText,
-                    FigureText.percent(ratio, places: 2))
+                    NumberText.percent(ratio, places: 2))
             }
         }
         text += table.text()
@@ -99,7 +99,7 @@ enum CompactionText {
         let all: [JSONValue] = json["compactions"].elements
         if all.isEmpty { return "There is no compaction history\n" }
         func bytes(_ value: JSONValue) -> String {
-            isHuman ? FigureText.byteCount(value.integerValue) : value.plainText
+            isHuman ? NumberText.byteCount(value.integerValue) : value.plainText
         }
         func map(_ value: JSONValue) -> String {
             "{" + value.members.map { "\($0.name):\($0.value.plainText)" }.joined(separator: ", ") + "}"
@@ -131,11 +131,11 @@ enum SnapshotText {
         for snapshot in all {
             table.add(
                 snapshot["name"].plainText, snapshot["keyspace_name"].plainText, snapshot["table_name"].plainText,
-                FigureText.byteCount(snapshot["true_size"].integerValue),
-                FigureText.byteCount(snapshot["size_on_disk"].integerValue), time(snapshot["created_at_ms"]),
+                NumberText.byteCount(snapshot["true_size"].integerValue),
+                NumberText.byteCount(snapshot["size_on_disk"].integerValue), time(snapshot["created_at_ms"]),
                 time(snapshot["expires_at_ms"]))
         }
-        let total: String = FigureText.byteCount(json["total_true_size"].integerValue)
+        let total: String = NumberText.byteCount(json["total_true_size"].integerValue)
         return "Snapshot Details: \n" + table.text() + "\nTotal TrueDiskSpaceUsed: \(total)\n\n"
     }
 
@@ -208,7 +208,7 @@ enum OperationText {
         var table = TextTable(separator: "  ")
         table.add("id", "operation", "state", "done", "total", "unit", "seconds", "activity")
         for operation in operations {
-            let seconds: String = FigureText.decimal(operation["duration_ms"].decimalValue / 1_000, places: 1)
+            let seconds: String = NumberText.decimal(operation["duration_ms"].decimalValue / 1_000, places: 1)
             let activity: String = operation["activity"] == .null ? "" : operation["activity"].plainText
             // A repair reports its activity as numbers, which need formatting. An error is already text.
             let told: String =
@@ -218,7 +218,7 @@ enum OperationText {
                 operation["done"].plainText, operation["total"].plainText, operation["unit"].plainText
             )
             if unit == "thousandths" {
-                (done, total, unit) = (FigureText.decimal(operation["done"].decimalValue / 10, places: 1), "100", "%")
+                (done, total, unit) = (NumberText.decimal(operation["done"].decimalValue / 10, places: 1), "100", "%")
             }
             table.add(
                 operation["id"].plainText, operation["operation"].plainText, operation["state"].plainText, done, total,
@@ -231,11 +231,11 @@ enum OperationText {
     static func line(_ report: OperationReport) -> String {
         var line: String = report.name + ": " + report.state.rawValue
         if report.unit == "thousandths" {
-            line += ", " + FigureText.percent(Double(report.done) / 1_000, places: 1)
+            line += ", " + NumberText.percent(Double(report.done) / 1_000, places: 1)
         } else if report.total > 0 {
             let isBytes: Bool = report.unit == "bytes"
-            let done: String = isBytes ? FigureText.byteCount(report.done) : String(report.done)
-            let total: String = isBytes ? FigureText.byteCount(report.total) : "\(report.total) \(report.unit)"
+            let done: String = isBytes ? NumberText.byteCount(report.done) : String(report.done)
+            let total: String = isBytes ? NumberText.byteCount(report.total) : "\(report.total) \(report.unit)"
             line += ", \(done) of \(total)"
         }
         if let activity = report.activity { line += ", \(activity)" }

@@ -41,14 +41,14 @@ package struct CSVField: Equatable, Sendable {
 /// A quoted field may contain delimiters and line breaks; a quote inside it is escaped or doubled. A pure value that
 /// reads every byte once, however the input is chunked.
 package struct CSVReader {
-    private enum Place {
-        case fieldStart, plain, quoted, behindQuote, plainEscape, quotedEscape
+    private enum CSVParseState {
+        case fieldStart, plain, quoted, afterQuote, plainEscape, quotedEscape
     }
 
     private let dialect: CSVDialect
     private var bytes: [UInt8] = []
     private var offset = 0
-    private var place: Place = .fieldStart
+    private var state: CSVParseState = .fieldStart
     private var field: [UInt8] = []
     private var row: [CSVField] = []
     private var isFinished = false
@@ -114,22 +114,22 @@ package struct CSVReader {
             if isSecondHalf || isSkipped { continue }
             if step(byte), let row = takeRow() { return row }
         }
-        if isFinished, place == .plainEscape {
+        if isFinished, state == .plainEscape {
             firstEscapeLine = firstEscapeLine ?? line
             needlessEscapeLine = needlessEscapeLine ?? line
         }
-        if isFinished, place == .quoted || place == .quotedEscape { unclosedQuoteLine = quoteLine }
+        if isFinished, state == .quoted || state == .quotedEscape { unclosedQuoteLine = quoteLine }
         return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
     }
 
     /// Consumes one byte. Returns true if it ends a row.
     private mutating func step(_ byte: UInt8) -> Bool {
-        switch place {
+        switch state {
         case .fieldStart:
             if dialect.skipsInitialSpace, byte == UInt8(ascii: " "), byte != dialect.delimiter { return false }
-            place = .plain
+            state = .plain
             if byte == dialect.quote {
-                place = .quoted
+                state = .quoted
                 hasQuotes = true
                 quoteLine = line
                 return false
@@ -138,23 +138,23 @@ package struct CSVReader {
         case .plain: return stepInPlain(byte)
         case .quoted:
             if byte == dialect.escape, dialect.escape != dialect.quote {
-                place = .quotedEscape
+                state = .quotedEscape
             } else if byte == dialect.quote {
-                place = .behindQuote
+                state = .afterQuote
             } else {
                 field.append(byte)
             }
-        case .behindQuote:
+        case .afterQuote:
             if byte != dialect.delimiter, byte > UInt8(ascii: " ") { hasUnescapedQuotes = true }
             // A doubled quote is a literal quote; anything else ends the quoted part.
             if byte == dialect.quote {
                 field.append(byte)
-                place = .quoted
+                state = .quoted
             } else if line > quoteLine, byte != dialect.delimiter, byte > UInt8(ascii: " ") {
                 // Text follows, so this quote opens a field of a later row: the rows between would become one value.
                 unclosedQuoteLine = quoteLine
             } else {
-                place = .plain
+                state = .plain
                 return stepInPlain(byte)
             }
         case .plainEscape, .quotedEscape:
@@ -163,7 +163,7 @@ package struct CSVReader {
                 needlessEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
             }
             field.append(byte)
-            place = place == .plainEscape ? .plain : .quoted
+            state = state == .plainEscape ? .plain : .quoted
         }
         return false
     }
@@ -175,7 +175,7 @@ package struct CSVReader {
             hasCarriageReturn = byte == UInt8(ascii: "\r")
             return true
         } else if byte == dialect.escape, dialect.escape != dialect.quote {
-            place = .plainEscape
+            state = .plainEscape
         } else {
             if hasQuotes, droppedQuoteLine == nil, byte > UInt8(ascii: " ") { droppedQuoteLine = line }
             field.append(byte)
@@ -187,14 +187,14 @@ package struct CSVReader {
         row.append(CSVField(String(decoding: field, as: UTF8.self), isQuoted: hasQuotes))
         hasQuotes = false
         field.removeAll(keepingCapacity: true)
-        place = .fieldStart
+        state = .fieldStart
     }
 
     private mutating func takeRow() -> [CSVField]? {
         rowLine = nextRowLine
         nextRowLine = line
         if row.isEmpty, field.isEmpty, !hasQuotes {
-            place = .fieldStart
+            state = .fieldStart
             return nil
         }
         endField()

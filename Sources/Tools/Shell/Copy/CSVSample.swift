@@ -40,7 +40,7 @@ struct CSVSample: Sendable {
         if !options.states("skipinitialspace") {
             candidates += candidates.map { $0 + [CopySetting("skipinitialspace", "true")] }
         }
-        let width: Int = header.listed.isEmpty ? header.known.count : header.listed.count
+        let width: Int = header.listed.isEmpty ? header.tableColumns.count : header.listed.count
         var best: [CopySetting] = []
         var bestScore: Score = (0, 0, 0)
         var tied: [String] = []

@@ -28,29 +28,29 @@ package struct CopyCommand: Equatable, Sendable {
     package static func parse(
         _ text: String, defaults: ShellConfiguration = ShellConfiguration(""), keyspace: String? = nil
     ) -> Result<CopyCommand, Fault>? {
-        let words: [CopyWord] = CopyWord.split(text)
+        let words: [CopyLexeme] = CopyLexeme.split(text)
         guard case .name(let first)? = words.first, first.lowercased() == "copy" else { return nil }
-        var parser = CopyParser(words: CopyWord.split(TextSpans(text).withoutComments))
+        var parser = CopyParser(words: CopyLexeme.split(TextSpans(text).withoutComments))
         return Result { () throws(Fault) in try parser.command(defaults, sessionKeyspace: keyspace) }
     }
 
     /// Whether a text is a COPY FROM STDIN, even one with invalid options.
     package static func readsInput(_ text: String) -> Bool {
         guard text.drop(while: \.isWhitespace).prefix(4).lowercased() == "copy" else { return false }
-        let words: [CopyWord] = CopyWord.split(TextSpans(text).withoutComments.lowercased())
+        let words: [CopyLexeme] = CopyLexeme.split(TextSpans(text).withoutComments.lowercased())
         return zip(words, words.dropFirst()).contains { $0 == .name("from") && $1 == .name("stdin") }
     }
 }
 
 /// A lexeme of a COPY command.
-private enum CopyWord: Equatable {
+private enum CopyLexeme: Equatable {
     case name(String)
     case quotedName(String)
     case string(String)
     case symbol(Unicode.Scalar)
 
-    static func split(_ text: String) -> [CopyWord] {
-        var words: [CopyWord] = []
+    static func split(_ text: String) -> [CopyLexeme] {
+        var words: [CopyLexeme] = []
         var rest: Substring.UnicodeScalarView = text.unicodeScalars[...]
         while let first = rest.first {
             if first.properties.isWhitespace {
@@ -86,7 +86,7 @@ private enum CopyWord: Equatable {
 }
 
 private struct CopyParser {
-    let words: [CopyWord]
+    let words: [CopyLexeme]
     var index = 1
 
     mutating func command(_ defaults: ShellConfiguration, sessionKeyspace: String?) throws(CopyCommand.Fault)
@@ -184,7 +184,7 @@ private struct CopyParser {
         }
     }
 
-    private mutating func accept(_ word: CopyWord) -> Bool {
+    private mutating func accept(_ word: CopyLexeme) -> Bool {
         guard index < words.count, words[index] == word else { return false }
         index += 1
         return true

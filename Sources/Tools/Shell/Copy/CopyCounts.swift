@@ -27,12 +27,12 @@ struct CopyCounts {
         self.failedRows = CSVWriter(options.dialect)
     }
 
-    mutating func refuse(_ fields: [CSVField], _ fault: CopyValues.Fault, at place: String) {
+    mutating func reject(_ fields: [CSVField], _ fault: CopyValues.Fault, at place: String) {
         parseErrors += 1
-        refuse(fields, "ParseError - \(fault.message)", at: place)
+        reject(fields, "ParseError - \(fault.message)", at: place)
     }
 
-    mutating func refuse(_ fields: [CSVField], _ fullReason: String, at place: String?) {
+    mutating func reject(_ fields: [CSVField], _ fullReason: String, at place: String?) {
         if !options.isDryRun {
             if let header, !hasTakenRows, failedRows.bytes.isEmpty { failedRows.write(header) }
             failedRows.write(fields: fields)
@@ -58,7 +58,7 @@ struct CopyCounts {
             + failedRows.take()
     }
 
-    var sentences: [String] {
+    var messages: [String] {
         let verb: String = options.isDryRun ? "Cannot import" : "Failed to import"
         let otherCount: Int = parseErrors + insertErrors - reasons.reduce(0) { $0 + $1.count }
         let listed: [String] = reasons.map { reason in

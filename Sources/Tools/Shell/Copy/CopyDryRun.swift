@@ -30,12 +30,12 @@ struct CopyDryRun {
     func run(_ given: CopyCommand, in session: isolated ShellSession) async throws {
         var command: CopyCommand = given
         var check: CopyCheck
-        session.say("\nDry run of the import into \(table.shownName): nothing is written.")
+        session.printLine("\nDry run of the import into \(table.shownName): nothing is written.")
         do {
             // The detected options also help explain an error that ends the dry run.
             defer {
                 let added: [CopySetting] = Array(command.options.stated.dropFirst(given.options.stated.count))
-                if !added.isEmpty { session.say("Detected: \(CopySetting.clause(added))") }
+                if !added.isEmpty { session.printLine("Detected: \(CopySetting.clause(added))") }
             }
             try await detectOptions(&command, in: session)
             check = try await checkRows(command, in: session)
@@ -86,10 +86,10 @@ struct CopyDryRun {
         var input: CopyInput = try await session.copyInput(command, header.skipping(options), &table)
         var check: CopyCheck = CopyCheck(options: options, counts: CopyCounts(options, header: nil))
         var progress: CopyProgress = CopyProgress(
-            options, session.host.time, isShown: session.terminal.isOutputTerminal && !input.isTyped)
+            options, session.host.time, isShown: session.terminal.isOutputTerminal && !input.isStandardInput)
         var hasProgressLine: Bool = false
         defer {
-            if hasProgressLine { session.note(progress.lastReport()) }
+            if hasProgressLine { session.printText(progress.lastReport()) }
             // With -e or -f the input has no statements, and may be endless.
             if session.options.statements == nil, session.options.file == nil { input.discardLines() }
         }
@@ -100,15 +100,15 @@ struct CopyDryRun {
                     let row: CopyRow = try source.row(fields, timestamp: 0)
                     try source.checkKey(of: row)
                     if check.preview.isEmpty { check.preview = source.preview(of: row) }
-                } catch { check.counts.refuse(fields, error, at: input.place) }
+                } catch { check.counts.reject(fields, error, at: input.location) }
                 progress.rowCount += 1
                 if let text = progress.report() {
-                    session.note(text)
+                    session.printText(text)
                     hasProgressLine = true
                 }
             }
             try Task.checkCancellation()
-            if input.isTyped, check.counts.parseErrors == 0, !session.terminal.isInputTerminal {
+            if input.isStandardInput, check.counts.parseErrors == 0, !session.terminal.isInputTerminal {
                 InputRows(inputLines: session.inputLines).end(hasFailed: false, in: session, isRow: source.isRow)
             }
         } catch let fault as CopyCommand.Fault {
@@ -148,17 +148,17 @@ struct CopyDryRun {
 
     private func report(_ check: CopyCheck, of command: CopyCommand, isAsGiven: Bool, in session: isolated ShellSession)
     {
-        if !check.preview.isEmpty { session.say((["First row:"] + check.preview).joined(separator: "\n  ")) }
+        if !check.preview.isEmpty { session.printLine((["First row:"] + check.preview).joined(separator: "\n  ")) }
         for line in check.headerWarnings + check.warnings.map(\.line) { session.terminal.writeError(line) }
-        for sentence in check.counts.sentences { session.complain(sentence) }
-        session.say(
+        for sentence in check.counts.messages { session.reportError(sentence) }
+        session.printLine(
             "\(check.validCount) rows are valid, \(check.counts.parseErrors) invalid (\(check.counts.skipped) skipped)."
         )
-        if let fault = check.fault { return session.complain(fault.message) }
-        if !isAsGiven { session.complain("The statement needs the detected options.") }
+        if let fault = check.fault { return session.reportError(fault.message) }
+        if !isAsGiven { session.reportError("The statement needs the detected options.") }
         guard check.validCount > 0 else { return }
-        session.say(check.failureCount == 0 ? "To import them:" : "After correcting the invalid rows:")
-        session.say("  " + importStatement(command))
+        session.printLine(check.failureCount == 0 ? "To import them:" : "After correcting the invalid rows:")
+        session.printLine("  " + importStatement(command))
     }
 
     private func importStatement(_ command: CopyCommand) -> String {

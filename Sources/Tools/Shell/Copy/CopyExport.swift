@@ -18,8 +18,8 @@ struct CopyExport: Sendable {
         } catch {
             await output.abandon()
             guard let path, output.fileCount > 0 else { throw error }
-            session.complain(ErrorText.text(error))
-            return session.complain("The export to '\(path)' is incomplete.")
+            session.reportError(ErrorText.text(error))
+            return session.reportError("The export to '\(path)' is incomplete.")
         }
         if let leftover = try await output.leftover() {
             session.terminal.writeError(
@@ -42,7 +42,7 @@ struct CopyExport: Sendable {
     private func write(to output: inout CopyOutput, in session: isolated ShellSession) async throws {
         var progress = CopyProgress(
             options, session.host.time, isShown: path != nil && session.terminal.isOutputTerminal)
-        if path != nil { session.say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].") }
+        if path != nil { session.printLine("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].") }
         let values = CopyValues(options)
         let backoff: RateLimitBackoff = RateLimitBackoff(session.host.time)
         var sent: QueryOptions = session.queryOptions
@@ -78,7 +78,7 @@ struct CopyExport: Sendable {
                 try await output.write(writer.take())
             }
             if path == nil, session.capturePath == nil, session.terminal.isOutputLost { break }
-            if let text = progress.report() { session.note(text) }
+            if let text = progress.report() { session.printText(text) }
             do {
                 guard let read = try await following else { break }
                 page = read
@@ -88,12 +88,12 @@ struct CopyExport: Sendable {
             }
         }
         try await output.close()
-        if path != nil { session.note(progress.lastReport()) }
+        if path != nil { session.printText(progress.lastReport()) }
         if isInterrupted {
-            session.complain(
+            session.reportError(
                 "Interrupted: \(path.map { "'\($0)'" } ?? "this") contains only the first \(progress.rowCount) rows.")
         }
         guard path != nil else { return }
-        session.say("\(progress.rowCount) rows exported to \(output.fileCount) files in \(progress.duration).")
+        session.printLine("\(progress.rowCount) rows exported to \(output.fileCount) files in \(progress.duration).")
     }
 }

@@ -9,7 +9,7 @@ struct CopyFile: Sendable {
         let text: UnreadableText
 
         var description: String {
-            "Can't read '\(path)': \(text.words { "WITH ENCODING = '\($0.rawValue)'" }). Nothing was imported."
+            "Can't read '\(path)': \(text.message { "WITH ENCODING = '\($0.rawValue)'" }). Nothing was imported."
         }
     }
 

@@ -22,14 +22,14 @@ struct CopyHeader {
 
     /// The table's display name.
     let table: String
-    let known: [CopyColumn]
+    let tableColumns: [CopyColumn]
     /// The columns that the statement names; empty when it names none.
     let listed: [CopyColumn]
     /// The names of columns to skip, which need not exist in the table.
     let skipped: [String]
 
     func skipping(_ options: CopyOptions) -> CopyHeader {
-        CopyHeader(table: table, known: known, listed: listed, skipped: options.skippedColumns)
+        CopyHeader(table: table, tableColumns: tableColumns, listed: listed, skipped: options.skippedColumns)
     }
 
     /// Returns the columns of a file, in file order.
@@ -55,9 +55,9 @@ struct CopyHeader {
             return listed
         }
         if let index = found.firstIndex(where: { $0 == nil }) {
-            let names: String = known.map(\.name).joined(separator: ", ")
+            let names: String = tableColumns.map(\.name).joined(separator: ", ")
             let name: String = FieldExcerpt.of(header[index])
-            let similar: CopyColumn? = known.first { column in
+            let similar: CopyColumn? = tableColumns.first { column in
                 !columns.contains(column)
                     && EditDistance.between(name.lowercased(), column.name) <= min(2, name.count / 2)
             }
@@ -99,14 +99,14 @@ struct CopyHeader {
     /// Returns the number of the table's columns that a row names.
     func matchCount(_ row: [CSVField]) -> Int {
         let found: [CopyColumn] = row.compactMap { column(named: $0.text) }
-        return known.count(where: found.contains)
+        return tableColumns.count(where: found.contains)
     }
 
     /// Returns the SKIPCOLS value for a header that names every column plus extra ones. If a column is missing, an
     /// extra name may be a misspelling of it, so nothing is skipped.
     func extraNames(_ row: [CSVField]) -> String? {
         let extra: [String] = zip(row, matches(row.map(\.text))).filter { $0.1 == nil }.map(\.0.text)
-        guard listed.isEmpty, !extra.isEmpty, matchCount(row) == known.count,
+        guard listed.isEmpty, !extra.isEmpty, matchCount(row) == tableColumns.count,
             extra.allSatisfy({ FieldExcerpt.of($0) == $0 && !$0.contains(",") })
         else { return nil }
         return (skipped + extra).map { $0.isEmpty ? " " : $0 }.joined(separator: ",")
@@ -129,8 +129,8 @@ struct CopyHeader {
 
     private func column(named text: String) -> CopyColumn? {
         let name: String = String(CopyValues.trimmed(text.unicodeScalars[...]))
-        if let same = known.first(where: { $0.isNamed(name) }) { return same }
-        let alike: [CopyColumn] = known.filter { $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8) }
+        if let same = tableColumns.first(where: { $0.isNamed(name) }) { return same }
+        let alike: [CopyColumn] = tableColumns.filter { $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8) }
         if alike.count == 1 { return alike[0] }
         // Whitespace is ignored when matching skipped names.
         func bare(_ name: String) -> [Unicode.Scalar] { name.unicodeScalars.filter { !$0.properties.isWhitespace } }

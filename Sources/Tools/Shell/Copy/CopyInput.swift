@@ -28,7 +28,7 @@ struct CopyInput {
     private(set) var hasEscapes: Bool = false
 
     /// Whether rows come from standard input.
-    var isTyped: Bool {
+    var isStandardInput: Bool {
         if case .lines = source { true } else { false }
     }
 
@@ -59,7 +59,7 @@ struct CopyInput {
     }
 
     /// The location of the last row read.
-    var place: String { place(ofLine: reader.rowLine) }
+    var location: String { place(ofLine: reader.rowLine) }
 
     private var path: String? {
         if case .files(let files) = source, files.indices.contains(fileIndex) { files[fileIndex].path } else { nil }
@@ -94,11 +94,11 @@ struct CopyInput {
         while true {
             let row: [CSVField]? = reader.nextFields()
             if reader.hasEscapes, options.dialect.escapesWithBackslash { hasEscapes = true }
-            if let line = reader.strayEscapeLine, warnings.strayEscapePlace == nil {
-                warnings.strayEscapePlace = place(ofLine: line)
+            if let line = reader.strayEscapeLine, warnings.strayEscapeLocation == nil {
+                warnings.strayEscapeLocation = place(ofLine: line)
             }
-            if let line = reader.droppedQuoteLine, warnings.droppedQuotePlace == nil {
-                warnings.droppedQuotePlace = place(ofLine: line)
+            if let line = reader.droppedQuoteLine, warnings.droppedQuoteLocation == nil {
+                warnings.droppedQuoteLocation = place(ofLine: line)
             }
             if let row { return ordered(padding.removed(from: row)) }
             if isFinished {
@@ -170,7 +170,7 @@ struct CopyInput {
             }
             if let fault = lines.fault {
                 throw CopyCommand.Fault(
-                    message: "Can't read the input: \(fault.words { "--encoding \($0.rawValue)" })")
+                    message: "Can't read the input: \(fault.message { "--encoding \($0.rawValue)" })")
             }
             isFinished = true
         }

@@ -21,7 +21,7 @@ package struct CopyOptions: Equatable, Sendable {
     /// Whether text that a spreadsheet would evaluate is prefixed with an apostrophe.
     package var escapesFormulas: Bool = false
     /// The options of the statement that have no effect.
-    package var withoutEffect: Set<String> = []
+    package var ignoredOptions: Set<String> = []
     /// The options that the statement sets, in its order.
     var stated: [CopySetting] = []
 
@@ -55,7 +55,7 @@ package struct CopyOptions: Equatable, Sendable {
     package init() {}
 
     /// Options that tune cqlsh's worker processes. They are accepted and ignored.
-    private static let withoutMeaning: Set<String> = [
+    private static let ignoredNames: Set<String> = [
         "numprocesses", "configfile", "ratefile", "chunksize", "minbatchsize",
         "pagetimeout", "maxrequests", "maxinflightmessages", "maxbackoffattempts", "maxpendingchunks",
         "requesttimeout", "childtimeout", "preparedstatements",
@@ -64,10 +64,10 @@ package struct CopyOptions: Equatable, Sendable {
     mutating func set(
         _ name: String, _ value: String, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) {
-        if name == "preparedstatements" { _ = try truth(name, value) }
-        if CopyOptions.withoutMeaning.contains(name) || name == "maxattempts" && direction == .to {
-            withoutEffect.insert(name)
-        } else if try !take(name, value, direction) {
+        if name == "preparedstatements" { _ = try boolean(name, value) }
+        if CopyOptions.ignoredNames.contains(name) || name == "maxattempts" && direction == .to {
+            ignoredOptions.insert(name)
+        } else if try !apply(name, value, direction) {
             throw CopyCommand.Fault(message: "Unrecognized COPY options: \(name)")
         }
     }
@@ -76,11 +76,11 @@ package struct CopyOptions: Equatable, Sendable {
     static func hasEffect(_ name: String, _ direction: CopyCommand.Direction) -> Bool {
         var options = CopyOptions()
         // Only an existing option can reject a value.
-        return (try? options.take(name, "", direction)) ?? true
+        return (try? options.apply(name, "", direction)) ?? true
     }
 
     /// - Returns: false if the direction has no such option.
-    private mutating func take(
+    private mutating func apply(
         _ name: String, _ value: String, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) -> Bool {
         let value: String = CopyOptions.withEscapes.contains(name) ? CopyOptions.unescaped(value) : value
@@ -88,18 +88,18 @@ package struct CopyOptions: Equatable, Sendable {
         case "delimiter": dialect.delimiter = try byte(name, value)
         case "quote": dialect.quote = try byte(name, value)
         case "escape": dialect.escape = try byte(name, value)
-        case "header": hasHeader = try truth(name, value)
-        case "escapeformulas": escapesFormulas = try truth(name, value)
+        case "header": hasHeader = try boolean(name, value)
+        case "escapeformulas": escapesFormulas = try boolean(name, value)
         case "null": null = value
         case "decimalsep":
-            if value.isEmpty { throw refusal(name, value) }
+            if value.isEmpty { throw invalidValue(name, value) }
             decimalSeparator = value
         case "thousandssep": thousandsSeparator = value
         case "boolstyle": try setBooleans(value)
         case "datetimeformat": timeFormat = TimeFormat(value)
         case "maxattempts": attemptLimit = max(1, try number(name, value) ?? 1)
         case "reportfrequency":
-            guard let seconds = Double(value), seconds >= 0 else { throw refusal(name, value) }
+            guard let seconds = Double(value), seconds >= 0 else { throw invalidValue(name, value) }
             reportSeconds = seconds
         case "encoding":
             guard let known = TextEncoding(named: value) else {
@@ -128,9 +128,9 @@ package struct CopyOptions: Equatable, Sendable {
 
     private mutating func setImport(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Bool {
         switch name {
-        case "dryrun": isDryRun = try truth(name, value)
+        case "dryrun": isDryRun = try boolean(name, value)
         case "skiplines": dialect.skippedLineCount = try number(name, value) ?? 0
-        case "skipinitialspace": dialect.skipsInitialSpace = try truth(name, value)
+        case "skipinitialspace": dialect.skipsInitialSpace = try boolean(name, value)
         case "dateformat": dateFormat = TimeFormat(value)
         case "maxrows": rowLimit = try number(name, value)
         case "skiprows": skippedRows = try number(name, value) ?? 0
@@ -160,7 +160,7 @@ package struct CopyOptions: Equatable, Sendable {
 
     /// Parses an integer. Returns nil for a negative one, which means no limit.
     private func number(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Int? {
-        guard let number = Int(value) else { throw refusal(name, value) }
+        guard let number = Int(value) else { throw invalidValue(name, value) }
         return number < 0 ? nil : number
     }
 
@@ -171,22 +171,22 @@ package struct CopyOptions: Equatable, Sendable {
         try number(name, value).map { min(max(1, $0), CopyOptions.precisionLimit) }
     }
 
-    private func truth(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Bool {
+    private func boolean(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Bool {
         switch value.lowercased() {
         case "true": return true
         case "false": return false
-        default: throw CopyCommand.Fault(message: refusal(name, value).message + ": it must be true or false")
+        default: throw CopyCommand.Fault(message: invalidValue(name, value).message + ": it must be true or false")
         }
     }
 
     private func token(_ name: String, _ value: String) throws(CopyCommand.Fault) -> String? {
         if value.isEmpty { return nil }
-        guard let number = Int64(value) else { throw refusal(name, value) }
+        guard let number = Int64(value) else { throw invalidValue(name, value) }
         return String(number)
     }
 
     private func byte(_ name: String, _ value: String) throws(CopyCommand.Fault) -> UInt8 {
-        guard value.utf8.count == 1, let byte = value.utf8.first else { throw refusal(name, value) }
+        guard value.utf8.count == 1, let byte = value.utf8.first else { throw invalidValue(name, value) }
         return byte
     }
 
@@ -226,7 +226,7 @@ package struct CopyOptions: Equatable, Sendable {
         return result
     }
 
-    private func refusal(_ name: String, _ value: String) -> CopyCommand.Fault {
+    private func invalidValue(_ name: String, _ value: String) -> CopyCommand.Fault {
         CopyCommand.Fault(message: "Invalid value '\(value)' for COPY option \(name.uppercased())")
     }
 }

@@ -59,7 +59,7 @@ struct CopyProgress {
     }
 
     /// Returns the delay that keeps the rate at or below `limit` rows per second.
-    func pause(sentCount: Int, limit: Int) -> Duration? {
+    func throttleDelay(sentCount: Int, limit: Int) -> Duration? {
         guard limit > 0 else { return nil }
         let due: UInt64 = UInt64(sentCount) &* 1_000_000_000 / UInt64(limit)
         let passed: UInt64 = time.monotonicNanoseconds &- startedNanoseconds

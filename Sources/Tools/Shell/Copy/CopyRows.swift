@@ -162,7 +162,7 @@ struct CopyRows {
                 case .bytes(let other) = right.values[index]
             else { return left.values[index] != right.values[index] }
             // The decimals 1.0 and 1.00 are one key.
-            return ComparableForm(markers[index].type).order(one.span.bytes, other.span.bytes) != 0
+            return ByteComparableEncoding(markers[index].type).order(one.span.bytes, other.span.bytes) != 0
         }.map { markers[$0].column }
         return differing.contains(where: \.isStatic) || !differing.contains { $0.kind == .clustering }
             || left.hasListElements && markers.contains { $0.column.isStatic && $0.column.isNonFrozenList }

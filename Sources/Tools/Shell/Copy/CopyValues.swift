@@ -4,10 +4,10 @@ import Primitives
 /// Converts between values and CSV fields according to the options of a COPY.
 package struct CopyValues: Sendable {
     private let options: CopyOptions
-    private let painter: ValuePainter
+    private let formatter: ValueFormatter
 
     package init(_ options: CopyOptions) {
-        var painter = ValuePainter(isColored: false)
+        var painter = ValueFormatter(isColored: false)
         painter.isExact = true
         painter.floatPrecision = options.floatPrecision ?? painter.floatPrecision
         painter.doublePrecision = options.doublePrecision ?? painter.doublePrecision
@@ -17,7 +17,7 @@ package struct CopyValues: Sendable {
         painter.falseText = options.falseText
         painter.timeFormat = options.timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z")
         self.options = options
-        self.painter = painter
+        self.formatter = painter
     }
 
     // MARK: Export
@@ -32,7 +32,7 @@ package struct CopyValues: Sendable {
         guard let bytes, !bytes.isEmpty || type.kind == .text || type.kind == .ascii || type.kind == .blob else {
             return CSVField(options.null)
         }
-        var text: String = painter.text(of: bytes.span.bytes, type: type).plain
+        var text: String = formatter.text(of: bytes.span.bytes, type: type).plain
         if CopyValues.isNumber(type) { text = withSeparators(text) }
         if options.escapesFormulas, type == .text || type == .ascii, CopyValues.needsEscape(text.utf8.first) {
             text = "'" + text
@@ -118,7 +118,7 @@ package struct CopyValues: Sendable {
             guard bare.utf8.elementsEqual(options.null.utf8) else { return try part(text, type) }
             // cqlsh writes the null marker here too. It is a value only if COPY TO spells one that way.
             guard let bytes = try? part(text, type) else { return nil }
-            return painter.text(of: bytes.span.bytes, type: type, isNested: true).plain == bare ? bytes : nil
+            return formatter.text(of: bytes.span.bytes, type: type, isNested: true).plain == bare ? bytes : nil
         }
         switch type {
         case .list(let element, _):

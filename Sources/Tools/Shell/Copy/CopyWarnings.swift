@@ -18,12 +18,12 @@ struct CopyWarnings {
     private static let epochMicroseconds: PartialRangeFrom<Int> = 100_000_000_000_000...
 
     /// Where an escape character first preceded a character that needs no escape.
-    var strayEscapePlace: String?
-    var droppedQuotePlace: String?
-    private var headerPlace: String?
-    private var repeatedHeaderPlace: String?
+    var strayEscapeLocation: String?
+    var droppedQuoteLocation: String?
+    private var headerLocation: String?
+    private var repeatedHeaderLocation: String?
     /// Where a collection first had a string in double quotes.
-    private var jsonPlace: String?
+    private var jsonLocation: String?
     private var lateTimestamp: String?
     private var rowCount: Int = 0
     private var spacedRowCount: Int = 0
@@ -35,11 +35,11 @@ struct CopyWarnings {
     mutating func note(_ fields: [CSVField], _ source: CopyRows, at place: @autoclosure () -> String) {
         guard fields.count == source.fieldCount else { return }
         rowCount += 1
-        if rowCount == 1, source.isColumnNames(fields) { headerPlace = place() }
-        if rowCount > 1, repeatedHeaderPlace == nil, let first = source.markers.first,
+        if rowCount == 1, source.isColumnNames(fields) { headerLocation = place() }
+        if rowCount > 1, repeatedHeaderLocation == nil, let first = source.markers.first,
             first.column.isNamed(fields[first.index].text), source.isColumnNames(fields)
         {
-            repeatedHeaderPlace = place()
+            repeatedHeaderLocation = place()
         }
         var keepsSpace: Bool = false
         for marker in source.markers {
@@ -56,7 +56,7 @@ struct CopyWarnings {
                 }
             case .list, .set, .map, .tuple:
                 let first: UInt8? = field.text.utf8.first { !"[{( ".utf8.contains($0) }
-                if jsonPlace == nil, first == UInt8(ascii: "\"") { jsonPlace = place() }
+                if jsonLocation == nil, first == UInt8(ascii: "\"") { jsonLocation = place() }
             default: break
             }
         }
@@ -69,21 +69,21 @@ struct CopyWarnings {
     func all(_ options: CopyOptions) -> [Warning] {
         let lateTimestamp: String? = options.timeFormat?.isNumeric == true ? nil : self.lateTimestamp
         let texts: [String?] = [
-            droppedQuotePlace.map {
+            droppedQuoteLocation.map {
                 "quotes around part of a field were dropped, first in \($0). Quote the whole field"
             },
-            repeatedHeaderPlace.map { "the column names in \($0) were read as data. Remove that line" },
-            jsonPlace.map { "double quotes became part of a collection's elements, first in \($0). Use single quotes" },
+            repeatedHeaderLocation.map { "the column names in \($0) were read as data. Remove that line" },
+            jsonLocation.map { "double quotes became part of a collection's elements, first in \($0). Use single quotes" },
             lateTimestamp.map { "the timestamp \($0) was read as milliseconds, which is a time after the year 5000" },
         ]
         var warnings: [Warning] = texts.compactMap { text in text.map { Warning(text: $0, remedy: nil) } }
-        if let strayEscapePlace, options.dialect.escapesWithBackslash {
+        if let strayEscapeLocation, options.dialect.escapesWithBackslash {
             let text: String =
-                "backslashes were dropped as escape characters, first in \(strayEscapePlace). To keep them"
+                "backslashes were dropped as escape characters, first in \(strayEscapeLocation). To keep them"
             warnings.append(Warning(text: text, remedy: CopyWarnings.literalBackslashes))
         }
-        if let headerPlace, !options.hasHeader {
-            let text: String = "the column names in \(headerPlace) were read as data. To read them as a header"
+        if let headerLocation, !options.hasHeader {
+            let text: String = "the column names in \(headerLocation) were read as data. To read them as a header"
             warnings.append(Warning(text: text, remedy: CopySetting("header", "true")))
         }
         if spacedRowCount * 2 > rowCount {
@@ -107,6 +107,6 @@ struct CopyWarnings {
     private static func likelyFormat(of number: Int) -> String? {
         if epochSeconds.contains(number) { return "%s" }
         let date: CivilDate = CivilDate(year: number / 10_000, month: number / 100 % 100, day: number % 100)
-        return (1_900...2_199).contains(date.year) && date.exists ? "%Y%m%d" : nil
+        return (1_900...2_199).contains(date.year) && date.isValid ? "%Y%m%d" : nil
     }
 }

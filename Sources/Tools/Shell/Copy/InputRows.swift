@@ -22,7 +22,7 @@ struct InputRows {
         if inputLines.isInsideRows {
             inputLines.discardRows(waits: true)
             if inputLines.peek() == nil {
-                session.complain("No input is left after the rows of the previous COPY. End those with a line \\.")
+                session.reportError("No input is left after the rows of the previous COPY. End those with a line \\.")
             }
         }
         inputLines.isInsideRows = true
@@ -41,7 +41,7 @@ struct InputRows {
         }
         if !hasFailed, isStatementNext(isRow: isRow), let line = inputLines.peek() {
             if discardRowsIfTerminated() || !isRow(line) { return }
-            session.complain(
+            session.reportError(
                 "'\(FieldExcerpt.of(line))' after MAXROWS could be a row or a statement, so it and the following lines "
                     + "were skipped. End the rows with a line \\.")
             inputLines.isInsideRows = true
@@ -69,10 +69,10 @@ struct InputRows {
             if isCode, statement == nil || InputRows.readsInput(line) { statement = line }
         }
         if let statement {
-            session.complain(
+            session.reportError(
                 "'\(FieldExcerpt.of(statement))' was skipped with the rows after MAXROWS. End the rows with a line \\.")
         } else if count > 0 {
-            session.say("[MAXROWS is reached; lines skipped up to the end of the input: \(count)]")
+            session.printLine("[MAXROWS is reached; lines skipped up to the end of the input: \(count)]")
         }
     }
 
@@ -82,7 +82,7 @@ struct InputRows {
 
     private func discardTypedRows(hasFailed: Bool, in session: isolated ShellSession) {
         if !hasFailed {
-            session.say("[MAXROWS is reached; lines up to \\. are skipped]")
+            session.printLine("[MAXROWS is reached; lines up to \\. are skipped]")
             inputLines.discardRows(waits: true)
         }
         // A terminal delivers pasted rows one line at a time.

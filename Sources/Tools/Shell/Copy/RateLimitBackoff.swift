@@ -5,22 +5,22 @@ import Synchronization
 /// Retries the requests of one COPY that a rate limit rejects. No part of them was applied, so retries are safe for
 /// counters and lists too.
 final class RateLimitBackoff: Sendable {
-    private static let firstPause: Duration = .milliseconds(25)
+    private static let initialDelay: Duration = .milliseconds(25)
     /// Shorter than a node's one-second burst allowance, so that waiting wastes none of the limit.
-    private static let longestPause: Duration = .milliseconds(800)
+    private static let maximumDelay: Duration = .milliseconds(800)
     /// How long all requests may be rejected. A single request may wait longer, because requests compete.
-    private static let patienceNanoseconds: UInt64 = 120_000_000_000
+    private static let timeoutNanoseconds: UInt64 = 120_000_000_000
 
     private let time: any TimeSource
     /// The time of the first rejection after the last success.
-    private let refusedSinceNanoseconds: Mutex<UInt64?> = Mutex(nil)
+    private let rejectedSinceNanoseconds: Mutex<UInt64?> = Mutex(nil)
 
     init(_ time: any TimeSource) {
         self.time = time
     }
 
     /// The protocol has one error code for all kinds of overload, so only the message distinguishes them.
-    static func isRefusal(_ error: any Error) -> Bool {
+    static func isRateLimited(_ error: any Error) -> Bool {
         if case CQLError.overloaded(let message) = error { message.hasPrefix("Rate limit ") } else { false }
     }
 
@@ -28,28 +28,28 @@ final class RateLimitBackoff: Sendable {
     func run<Answer>(
         until isStopped: () -> Bool = { false }, _ request: () async throws -> Answer
     ) async throws -> Answer {
-        var pause: Duration = RateLimitBackoff.firstPause
+        var pause: Duration = RateLimitBackoff.initialDelay
         while true {
             do {
                 let answer: Answer = try await request()
-                refusedSinceNanoseconds.withLock { $0 = nil }
+                rejectedSinceNanoseconds.withLock { $0 = nil }
                 return answer
             } catch {
-                guard RateLimitBackoff.isRefusal(error), noteRefusal() else { throw error }
+                guard RateLimitBackoff.isRateLimited(error), recordRejection() else { throw error }
                 try await time.sleep(for: pause)
                 if isStopped() { throw error }
-                pause = min(pause * 2, RateLimitBackoff.longestPause)
+                pause = min(pause * 2, RateLimitBackoff.maximumDelay)
             }
         }
     }
 
     /// - Returns: whether to keep trying.
-    private func noteRefusal() -> Bool {
+    private func recordRejection() -> Bool {
         let now: UInt64 = time.monotonicNanoseconds
-        return refusedSinceNanoseconds.withLock { since in
+        return rejectedSinceNanoseconds.withLock { since in
             let first: UInt64 = since ?? now
             since = first
-            return now < first + RateLimitBackoff.patienceNanoseconds
+            return now < first + RateLimitBackoff.timeoutNanoseconds
         }
     }
 }

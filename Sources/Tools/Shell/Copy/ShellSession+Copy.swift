@@ -6,21 +6,21 @@ import Environment
 /// COPY: finds the table and its columns, and starts the export, import or dry run.
 extension ShellSession {
     func copy(_ command: CopyCommand, prefix: LevelPrefix?) async {
-        guard let client else { return complain("not connected") }
+        guard let client else { return reportError("not connected") }
         guard let keyspace = command.keyspace ?? client.keyspace else {
-            return complain("No keyspace specified and no current keyspace")
+            return reportError("No keyspace specified and no current keyspace")
         }
-        if !command.options.withoutEffect.isEmpty {
-            let names: String = command.options.withoutEffect.sorted().joined(separator: ", ")
+        if !command.options.ignoredOptions.isEmpty {
+            let names: String = command.options.ignoredOptions.sorted().joined(separator: ", ")
             terminal.writeError("Warning: these COPY options have no effect: \(names.uppercased()).\n")
         }
         do {
             let known: [CopyColumn] = try await copyColumns(keyspace, command.table, client)
-            if known.isEmpty { return complain("Table \(keyspace).\(command.table) not found.") }
+            if known.isEmpty { return reportError("Table \(keyspace).\(command.table) not found.") }
             var columns: [CopyColumn] = []
             for name in command.columns {
                 guard let column = known.first(where: { $0.isNamed(name) }) else {
-                    return complain("Invalid column name \(name)")
+                    return reportError("Invalid column name \(name)")
                 }
                 columns.append(column)
             }
@@ -36,7 +36,7 @@ extension ShellSession {
             case .from:
                 table.isSerial = try await SerialTables.read(client).mayContain(table.name, in: keyspace)
                 let header = CopyHeader(
-                    table: table.shownName, known: known, listed: columns, skipped: command.options.skippedColumns)
+                    table: table.shownName, tableColumns: known, listed: columns, skipped: command.options.skippedColumns)
                 if command.options.isDryRun {
                     let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header, prefix: prefix)
                     return try await dryRun.run(command, in: self)
@@ -46,9 +46,9 @@ extension ShellSession {
                 await input.close()
             }
         } catch is CancellationError {
-            complain("Interrupted: no rows were copied.")
+            reportError("Interrupted: no rows were copied.")
         } catch {
-            complain(ErrorText.text(error))
+            reportError(ErrorText.text(error))
         }
     }
 

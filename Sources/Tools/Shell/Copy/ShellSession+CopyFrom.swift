@@ -8,7 +8,7 @@ import Synchronization
 private struct RowsInFlight {
     let rows: [CopyRow]
     let work: any BackgroundWork
-    let answer: RowsAnswer
+    let failedRows: FailedRowsBox
 }
 
 extension CopyRows {
@@ -19,7 +19,7 @@ extension CopyRows {
 }
 
 /// Passes the failed rows out of background work.
-private final class RowsAnswer: Sendable {
+private final class FailedRowsBox: Sendable {
     let failures = Mutex<[(fields: [CSVField], error: any Error)]>([])
 }
 
@@ -27,15 +27,15 @@ private final class RowsAnswer: Sendable {
 private final class StopRequest: Sendable {
     private let state = Mutex(false)
 
-    var isMade: Bool { state.withLock { $0 } }
+    var isRequested: Bool { state.withLock { $0 } }
 
-    func make() {
+    func request() {
         state.withLock { $0 = true }
     }
 }
 
 /// Writes rows, with retries.
-private struct RowWriting: Sendable {
+private struct CopyRowWriter: Sendable {
     let client: CQLSession
     let statement: PreparedStatement
     let options: QueryOptions
@@ -57,7 +57,7 @@ private struct RowWriting: Sendable {
             }
             guard let error else { return [] }
             // A counter update that may have been applied must not be repeated.
-            if isCounter || stop.isMade || mayDuplicateElements(of: rows, after: error) {
+            if isCounter || stop.isRequested || mayDuplicateElements(of: rows, after: error) {
                 return rows.map { (fields: $0.fields, error: error) }
             }
         }
@@ -70,7 +70,7 @@ private struct RowWriting: Sendable {
             }
             guard let error else { continue }
             // Each further row could wait for a whole request timeout.
-            if stop.isMade { return failures + rows[index...].map { (fields: $0.fields, error: error) } }
+            if stop.isRequested { return failures + rows[index...].map { (fields: $0.fields, error: error) } }
             failures.append((fields: row.fields, error: error))
         }
         return failures
@@ -81,10 +81,10 @@ private struct RowWriting: Sendable {
         var count = 1
         while true {
             do {
-                try await backoff.run(until: { stop.isMade }, attempt)
+                try await backoff.run(until: { stop.isRequested }, attempt)
                 return nil
             } catch {
-                guard count < attemptLimit, !stop.isMade, isWorthAnotherAttempt(error) else { return error }
+                guard count < attemptLimit, !stop.isRequested, isRetryable(error) else { return error }
                 if mayDuplicateElements(of: rows, after: error) { return error }
                 let pause: Duration = .milliseconds(50 << min(count, 6))
                 guard (try? await time.sleep(for: pause)) != nil else { return error }
@@ -102,9 +102,9 @@ private struct RowWriting: Sendable {
         }
     }
 
-    private func isWorthAnotherAttempt(_ error: any Error) -> Bool {
+    private func isRetryable(_ error: any Error) -> Bool {
         switch error {
-        case CQLError.overloaded: !RateLimitBackoff.isRefusal(error)
+        case CQLError.overloaded: !RateLimitBackoff.isRateLimited(error)
         case CQLError.writeTimeout, CQLError.unavailable, ClientError.timedOut: !isCounter
         default: false
         }
@@ -120,7 +120,7 @@ extension ShellSession {
         let options: CopyOptions = command.options
         var positionWarning: String?
         guard let path = command.path else {
-            if terminal.isInputTerminal { say("[Use \\. on a line by itself to end input]") }
+            if terminal.isInputTerminal { printLine("[Use \\. on a line by itself to end input]") }
             if options.encoding != nil {
                 throw CopyCommand.Fault(
                     message: "Standard input uses the same encoding as the statements: set it with --encoding")
@@ -189,26 +189,26 @@ extension ShellSession {
                 "Warning: a static counter is added once for each row. In a file from COPY TO, leave it empty in all "
                     + "rows of a partition but one.\n")
         }
-        say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
-        var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)
+        printLine("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
+        var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isStandardInput)
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
-        let writing = RowWriting(
+        let writing = CopyRowWriter(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,
             attemptLimit: options.attemptLimit, time: host.time, backoff: RateLimitBackoff(host.time),
             stop: StopRequest())
         var errorFile: CopyErrorFile = await CopyErrorFile(
             path: expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
             disk: host.disk)
-        let earlierComplaintCount: Int = complaintCount
+        let earlierComplaintCount: Int = errorCount
         let fault: (any Error)? = await withTaskCancellationHandler {
             await copyRows(&input, source, writing, options, &counts, &progress, &errorFile)
         } onCancel: {
-            writing.stop.make()
+            writing.stop.request()
         }
-        note(progress.lastReport())
-        await tell(&counts, progress, table, options, input, &errorFile)
+        printText(progress.lastReport())
+        await reportImport(&counts, progress, table, options, input, &errorFile)
         if let fault { throw fault }
-        if input.isTyped, complaintCount == earlierComplaintCount {
+        if input.isStandardInput, errorCount == earlierComplaintCount {
             InputRows(inputLines: inputLines).end(hasFailed: false, in: self, isRow: source.isRow)
         }
     }
@@ -217,7 +217,7 @@ extension ShellSession {
     ///
     /// - Returns: the error that stopped reading, if any. The rows before it have been imported.
     private func copyRows(
-        _ input: inout CopyInput, _ source: CopyRows, _ writing: RowWriting, _ options: CopyOptions,
+        _ input: inout CopyInput, _ source: CopyRows, _ writing: CopyRowWriter, _ options: CopyOptions,
         _ counts: inout CopyCounts, _ progress: inout CopyProgress, _ errorFile: inout CopyErrorFile
     ) async -> (any Error)? {
         var waiting: [RowsInFlight] = []
@@ -230,7 +230,7 @@ extension ShellSession {
                     guard let full = batch.add(try source.row(fields, timestamp: timestamp)) else { continue }
                     waiting.append(send(full, writing, after: source.predecessor(of: full, in: waiting)))
                 } catch {
-                    counts.refuse(fields, error, at: input.place)
+                    counts.reject(fields, error, at: input.location)
                 }
                 if waiting.count >= ShellSession.copyInFlightLimit {
                     await finish(waiting.removeFirst(), &counts, &progress)
@@ -238,15 +238,15 @@ extension ShellSession {
                 if errorFile.isDue(counts) { await errorFile.write(counts.takeFailedRows(), in: self) }
                 counts.isAbandoned = counts.exceedsLimits
                 if counts.isAbandoned { break }
-                if let text = progress.report() { note(text) }
+                if let text = progress.report() { printText(text) }
                 if let limit = options.rateLimit,
-                    let pause = progress.pause(
+                    let pause = progress.throttleDelay(
                         sentCount: counts.read - counts.skipped - counts.parseErrors, limit: limit)
                 {
                     try await host.time.sleep(for: pause)
                 }
             }
-            if input.isTyped { try Task.checkCancellation() }
+            if input.isStandardInput { try Task.checkCancellation() }
         } catch is CancellationError {
             counts.isInterrupted = true
         } catch {
@@ -258,14 +258,14 @@ extension ShellSession {
         return fault
     }
 
-    private func send(_ rows: [CopyRow], _ writing: RowWriting, after earlier: (any BackgroundWork)?) -> RowsInFlight {
-        let answer = RowsAnswer()
+    private func send(_ rows: [CopyRow], _ writing: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight {
+        let answer = FailedRowsBox()
         let work: any BackgroundWork = host.background.run("rows", on: host.loops[0]) {
             await earlier?.wait()
             let failures: [(fields: [CSVField], error: any Error)] = await writing.write(rows)
             answer.failures.withLock { $0 = failures }
         }
-        return RowsInFlight(rows: rows, work: work, answer: answer)
+        return RowsInFlight(rows: rows, work: work, failedRows: answer)
     }
 
     /// Without a timestamp, because each row has its own.
@@ -278,47 +278,47 @@ extension ShellSession {
 
     private func finish(_ sent: RowsInFlight, _ counts: inout CopyCounts, _ progress: inout CopyProgress) async {
         await sent.work.wait()
-        let failures: [(fields: [CSVField], error: any Error)] = sent.answer.failures.withLock { $0 }
+        let failures: [(fields: [CSVField], error: any Error)] = sent.failedRows.failures.withLock { $0 }
         progress.rowCount += sent.rows.count - failures.count
         for failure in failures {
             counts.insertErrors += 1
-            counts.refuse(failure.fields, ErrorText.text(failure.error), at: nil)
+            counts.reject(failure.fields, ErrorText.text(failure.error), at: nil)
         }
     }
 
-    private func tell(
+    private func reportImport(
         _ counts: inout CopyCounts, _ progress: CopyProgress, _ table: CopyTable, _ options: CopyOptions,
         _ input: CopyInput, _ errorFile: inout CopyErrorFile
     ) async {
         for warning in input.warnings.all(options) { terminal.writeError(warning.line) }
-        for sentence in counts.sentences { complain(sentence) }
+        for sentence in counts.messages { reportError(sentence) }
         let failedCount: Int = counts.parseErrors + counts.insertErrors
         if failedCount > 0 {
             if counts.exceedsLimits {
                 let rest: String = counts.isAbandoned ? ", the rest was not read" : ""
-                complain("Exceeded maximum number of errors\(rest).")
+                reportError("Exceeded maximum number of errors\(rest).")
             }
             await errorFile.write(counts.takeFailedRows(), in: self)
             let path: String = errorFile.path
             if let error = errorFile.failure {
-                complain("Failed to process \(failedCount) rows, which could not be written to \(path): \(error)")
+                reportError("Failed to process \(failedCount) rows, which could not be written to \(path): \(error)")
             } else {
-                complain("Failed to process \(failedCount) rows; failed rows written to \(path)")
+                reportError("Failed to process \(failedCount) rows; failed rows written to \(path)")
             }
         }
         if counts.insertErrors > 0, table.columns.contains(where: \.isCounter) {
             terminal.writeError(
                 "Warning: failed counter updates may have been applied. Check them before you import them again.\n")
         }
-        if counts.parseErrors > progress.rowCount, !input.isTyped {
-            say("Add DRYRUN = true to detect the options that the file needs.")
+        if counts.parseErrors > progress.rowCount, !input.isStandardInput {
+            printLine("Add DRYRUN = true to detect the options that the file needs.")
         }
         if counts.isInterrupted {
             let way: String =
-                input.isTyped ? "" : "; use WITH SKIPROWS = \(max(counts.read, options.skippedRows)) to resume"
-            complain("Interrupted: \(progress.rowCount) rows were imported, the rest was not read\(way).")
+                input.isStandardInput ? "" : "; use WITH SKIPROWS = \(max(counts.read, options.skippedRows)) to resume"
+            reportError("Interrupted: \(progress.rowCount) rows were imported, the rest was not read\(way).")
         }
-        say(
+        printLine(
             "\(progress.rowCount) rows imported from \(input.fileCount) files in \(progress.duration) "
                 + "(\(counts.skipped) skipped).")
     }

@@ -18,16 +18,16 @@ package struct UnreadableText: Error, Equatable, Sendable {
     /// Returns a message with the location of the error and advice.
     ///
     /// - Parameter choice: formats the option that selects an encoding, such as `--encoding Windows-1252`.
-    package func words(choice: (TextEncoding) -> String) -> String {
+    package func message(choice: (TextEncoding) -> String) -> String {
         let digits: String = String(fault.byte, radix: 16, uppercase: true)
         let byte: String = "the byte 0x" + (fault.byte < 16 ? "0" : "") + digits
         let place = "line \(fault.line), column \(fault.column)"
         switch likely {
-        case .damagedUTF8: return "it is UTF-8 with an invalid sequence: \(place) has \(byte); correct it there"
+        case .corruptUTF8: return "it is UTF-8 with an invalid sequence: \(place) has \(byte); correct it there"
         case .known(let encoding):
             return "\(place): \(byte) is not \(fault.encoding.rawValue); the text is probably \(encoding.rawValue); "
                 + "use \(choice(encoding))"
-        case .foreign:
+        case .unsupported:
             return "\(place): \(byte) is not \(fault.encoding.rawValue); save the text as UTF-8, because Shift-JIS, "
                 + "GB18030 and similar encodings are not supported"
         case nil: return "\(place): \(byte) is not \(fault.encoding.rawValue)"
@@ -79,7 +79,7 @@ struct ExplainingDecoder {
     }
 
     private func likely(_ fault: UndecodableText, _ bytes: [UInt8]) -> LikelyEncoding? {
-        guard let western = fault.likely else { return nil }
+        guard let western = fault.likelyEncoding else { return nil }
         // UTF-16 without a byte order mark is recognized by its zero bytes.
         if fault.encoding != .utf8 || fault.byte < 0x80 { return .known(western) }
         return LikelyEncoding(bytes, earlierCount: wideCharacterCount, western: western)

@@ -3,10 +3,10 @@ import Primitives
 /// The probable encoding of a text that is not valid UTF-8.
 enum LikelyEncoding: Equatable, Sendable {
     /// UTF-8 with a corrupt sequence.
-    case damagedUTF8
+    case corruptUTF8
     case known(TextEncoding)
     /// An unsupported encoding, such as Shift-JIS or GB18030.
-    case foreign
+    case unsupported
 
     /// - Parameters:
     ///   - bytes: the chunk that contains the invalid byte.
@@ -16,11 +16,11 @@ enum LikelyEncoding: Equatable, Sendable {
         let (wholeCount, brokenCount): (Int, Int) = LikelyEncoding.characters(bytes)
         let runs = LetterRuns(bytes)
         if wholeCount + earlierCount >= max(1, brokenCount) {
-            self = .damagedUTF8
+            self = .corruptUTF8
         } else if runs.foreignCount <= runs.westernCount {
             self = .known(western)
         } else {
-            self = runs.areCyrillic ? .known(.windows1251) : .foreign
+            self = runs.areCyrillic ? .known(.windows1251) : .unsupported
         }
     }
 

@@ -103,7 +103,7 @@ extension HelpText {
     ]
 
     /// Statements for user-defined functions, aggregates and triggers. Martlet does not support triggers.
-    static let unsupportedStatements: [HelpTopic] = [
+    static let functionAndTriggerStatements: [HelpTopic] = [
         HelpTopic(
             "CREATE FUNCTION",
             syntax: """

@@ -23,7 +23,7 @@ struct PlanTree {
             let figures: [String] = zip(table.names, row).dropFirst(2).filter { $1.plain != "null" }
                 .map { "\($0.plain): \($1.styled)" }
             let title: String =
-                ResultTable.withoutLastBlanks(String(row[0].plain.dropFirst(branch.count)))
+                ResultTable.trimmingTrailingSpaces(String(row[0].plain.dropFirst(branch.count)))
                 + (figures.isEmpty ? "" : "  (\(figures.joined(separator: ", ")))")
             for (number, line) in TextLayout(title).wrapped(to: width - indent.count).enumerated() {
                 text += (number == 0 ? branch : indent) + line.styled + "\n"
@@ -31,7 +31,7 @@ struct PlanTree {
             // The server pads the texts of a column to one width.
             let detail: [StyledText] = TextLayout(row[1].styled).wrapped(to: width - indent.count)
             for line in detail where line.plain.contains(where: { $0 != " " }) {
-                text += indent + ResultTable.withoutLastBlanks(line.styled) + "\n"
+                text += indent + ResultTable.trimmingTrailingSpaces(line.styled) + "\n"
             }
         }
         return text + "\n"

@@ -59,7 +59,7 @@ extension ResultTable {
                 return isLeftAligned(column)
                     ? part.leftAligned(to: widths[column]) : part.rightAligned(to: widths[column])
             }
-            text += " " + withoutLastBlanks(parts.joined(separator: line == 0 ? " | " : " : ")) + "\n"
+            text += " " + trimmingTrailingSpaces(parts.joined(separator: line == 0 ? " | " : " : ")) + "\n"
         }
         return text
     }

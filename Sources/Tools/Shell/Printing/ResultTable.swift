@@ -22,7 +22,7 @@ package struct ResultTable: Sendable {
         var text = ""
         if hasHeader {
             let header: String = zip(names, widths).map { $0.leftAligned(to: $1) }.joined(separator: " | ")
-            text += " " + ResultTable.withoutLastBlanks(header) + "\n"
+            text += " " + ResultTable.trimmingTrailingSpaces(header) + "\n"
             text += ResultTable.rule(widths)
         }
         for row in rows {
@@ -71,7 +71,7 @@ package struct ResultTable: Sendable {
         "-" + widths.map { String(repeating: "-", count: $0) }.joined(separator: "-+-") + "-\n"
     }
 
-    static func withoutLastBlanks(_ text: String) -> Substring {
+    static func trimmingTrailingSpaces(_ text: String) -> Substring {
         var text = Substring(text)
         while text.hasSuffix(" ") { text = text.dropLast() }
         return text

@@ -111,7 +111,7 @@ package struct TimeFormat: Equatable, Sendable {
             if let epochSeconds { return Int64(exactly: Int128(epochSeconds) * 1_000 + Int128(millisecond)) }
             // A leap second and 24:00:00 are valid in ISO 8601.
             let isEndOfDay: Bool = hour == 24 && minute + second + millisecond == 0
-            guard date.exists, hour < 24 || isEndOfDay, minute < 60, second <= 60 else { return nil }
+            guard date.isValid, hour < 24 || isEndOfDay, minute < 60, second <= 60 else { return nil }
             let hours: Int64 = Int64(date.daysSinceEpoch) * 24 + hour + (isAfternoon && hour < 12 ? 12 : 0)
             let minutes: Int64 = hours * 60 + minute - zoneMinutes
             return minutes * 60_000 + second * 1_000 + millisecond

@@ -13,7 +13,7 @@ package enum Key: Equatable, Sendable {
 
 /// Turns the bytes that a terminal sends into keys: UTF-8, control characters, and the escape sequences of xterm.
 package struct KeyDecoder {
-    private enum Place {
+    private enum KeyDecoderState {
         case ground
         /// After the Escape character.
         case escape
@@ -34,7 +34,7 @@ package struct KeyDecoder {
     private static let pasteByteLimit: Int = 16 << 20
     private static let pasteEnd: [UInt8] = Array("\u{1B}[201~".utf8)
 
-    private var place: Place = .ground
+    private var state: KeyDecoderState = .ground
     private var bytes: [UInt8] = []
     private var isPasteTooLong = false
     /// A byte that is not valid UTF-8.
@@ -50,26 +50,26 @@ package struct KeyDecoder {
 
     /// Consumes a byte. Returns nil until a key is complete.
     package mutating func feed(_ byte: UInt8) -> Key? {
-        switch place {
+        switch state {
         case .ground: return start(byte)
-        case .escape: return behindEscape(byte)
+        case .escape: return afterEscape(byte)
         case .controlX:
-            place = .ground
+            state = .ground
             return byte == 0x05 ? .openEditor : start(byte)
         case .shortSequence:
-            place = .ground
+            state = .ground
             return KeyDecoder.arrow(byte, modifier: nil)
         case .sequence:
             bytes.append(byte)
             if byte >= 0x40, byte <= 0x7E {
-                place = .ground
+                state = .ground
                 guard bytes == Array("200~".utf8) else { return finishSequence() }
                 bytes = []
-                place = .paste
+                state = .paste
                 return nil
             }
             if bytes.count > KeyDecoder.sequenceLimit {
-                place = .ground
+                state = .ground
                 return .unknown
             }
             return nil
@@ -77,15 +77,15 @@ package struct KeyDecoder {
             guard byte & 0xC0 == 0x80 else {
                 // The character is truncated, and this byte starts something else.
                 stray = bytes.first
-                place = .ground
+                state = .ground
                 return start(byte)
             }
             bytes.append(byte)
             if missing > 1 {
-                place = .character(missing: missing - 1)
+                state = .character(missing: missing - 1)
                 return nil
             }
-            place = .ground
+            state = .ground
             if let character = String(validating: bytes, as: UTF8.self)?.first { return .character(character) }
             stray = bytes.first
             return nil
@@ -97,7 +97,7 @@ package struct KeyDecoder {
         bytes.append(byte)
         if byte == UInt8(ascii: "~"), bytes.suffix(KeyDecoder.pasteEnd.count).elementsEqual(KeyDecoder.pasteEnd) {
             defer {
-                place = .ground
+                state = .ground
                 isPasteTooLong = false
                 bytes = []
             }
@@ -114,10 +114,10 @@ package struct KeyDecoder {
     private mutating func start(_ byte: UInt8) -> Key? {
         switch byte {
         case 0x1B:
-            place = .escape
+            state = .escape
             return nil
         case 0x18:
-            place = .controlX
+            state = .controlX
             return nil
         case 0x20..<0x7F: return .character(Character(Unicode.Scalar(byte)))
         case 0xC2...0xDF: return begin(byte, missing: 1)
@@ -132,7 +132,7 @@ package struct KeyDecoder {
 
     private mutating func begin(_ byte: UInt8, missing: Int) -> Key? {
         bytes = [byte]
-        place = .character(missing: missing)
+        state = .character(missing: missing)
         return nil
     }
 
@@ -162,15 +162,15 @@ package struct KeyDecoder {
         }
     }
 
-    private mutating func behindEscape(_ byte: UInt8) -> Key? {
-        place = .ground
+    private mutating func afterEscape(_ byte: UInt8) -> Key? {
+        state = .ground
         switch byte {
         case UInt8(ascii: "["):
             bytes = []
-            place = .sequence
+            state = .sequence
             return nil
         case UInt8(ascii: "O"):
-            place = .shortSequence
+            state = .shortSequence
             return nil
         case 0x1B: return .escape
         case UInt8(ascii: "b"), UInt8(ascii: "B"): return .wordLeft

@@ -11,7 +11,7 @@ package enum PipedScript {
                 for entry in reader.append(line: line, end: lines.lineEnd) {
                     if await session.stops(atLine: entry.line, of: "<stdin>") { return false }
                     guard await session.submit(entry, source: "<stdin>") else {
-                        return await session.complaintCount == 0
+                        return await session.errorCount == 0
                     }
                 }
             }
@@ -21,10 +21,10 @@ package enum PipedScript {
         await session.finishStatements()
         if await session.stops(atLine: reader.nextLine, of: "<stdin>") { return false }
         if let fault = lines.fault {
-            await session.complainOfInput(fault, fromLine: reader.nextLine)
+            await session.reportUnreadableInput(fault, fromLine: reader.nextLine)
         } else if let rest = reader.takeRemainder() {
-            await session.complainOfRemainder(rest, source: "<stdin>")
+            await session.reportIncompleteStatement(rest, source: "<stdin>")
         }
-        return await session.complaintCount == 0
+        return await session.errorCount == 0
     }
 }

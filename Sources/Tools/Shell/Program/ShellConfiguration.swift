@@ -90,7 +90,7 @@ package struct ShellConfiguration: Equatable, Sendable {
     }
 
     /// The settings and lines that have no effect, without their values, which may be secret.
-    var withoutEffect: [String] {
+    var ignoredSettings: [String] {
         let names: [String] = sections.keys.sorted().flatMap { section in
             settings(of: section).sorted { $0.key < $1.key }.filter { !hasEffect(section, $0.key, $0.value) }
                 .map { "[\(section)] \($0.key)" }
@@ -107,13 +107,13 @@ package struct ShellConfiguration: Equatable, Sendable {
         case ("auth_provider", "module"), ("auth_provider", "classname"):
             return self[section, "classname"] == "PlainTextAuthProvider"
         case ("ui", "time_format"): return timeFormat != nil
-        case ("ui", "color"): return ShellConfiguration.truth(value) != nil
+        case ("ui", "color"): return ShellConfiguration.boolean(value) != nil
         default: return ShellConfiguration.known[section]?.contains(name) ?? false
         }
     }
 
     /// Parses a Boolean setting; nil for any other word.
-    static func truth(_ word: String) -> Bool? {
+    static func boolean(_ word: String) -> Bool? {
         switch word.lowercased() {
         case "on", "true", "yes", "1": true
         case "off", "false", "no", "0": false
@@ -157,7 +157,7 @@ extension ShellOptions {
         if let limit = try seconds(file, "connection", "request_timeout", least: 0.001) { requestTimeout = limit }
         if let word = file["connection", "ssl"] {
             // A misspelled value must not cause a password to be sent in plaintext.
-            guard let isOn = ShellConfiguration.truth(word) else {
+            guard let isOn = ShellConfiguration.boolean(word) else {
                 throw ConfigurationFault(
                     message: "'\(word)' is not a valid value for ssl in section [connection] of cqlshrc")
             }
@@ -166,13 +166,13 @@ extension ShellOptions {
         security.apply(file)
         if let name = file["authentication", "keyspace"] { keyspace = name }
         if let version = try number(file, "protocol", "version", 3...5) { _ = readVersion(UInt8(version)) }
-        if let isOn = file["ui", "color"].flatMap({ ShellConfiguration.truth($0) }) { isColored = isOn }
+        if let isOn = file["ui", "color"].flatMap({ ShellConfiguration.boolean($0) }) { isColored = isOn }
         if let format = file.timeFormat { timeFormat = format }
         if let digits = try number(file, "ui", "float_precision", 1...100) { floatPrecision = digits }
         if let digits = try number(file, "ui", "double_precision", 1...100) { doublePrecision = digits }
         if let limit = try seconds(file, "tracing", "max_trace_wait", least: 0) { traceWaitLimit = limit }
         configuration = file
-        var unused: [String] = file.withoutEffect
+        var unused: [String] = file.ignoredSettings
         if let name = file["ui", "timezone"], readZone(name, findZone: findZone) {
             unused.removeAll { $0 == "[ui] timezone" }
         }
@@ -186,12 +186,12 @@ extension ShellOptions {
     ) throws(ConfigurationFault) -> Duration? {
         guard let text = file[section, name] else { return nil }
         guard let number = Double(text), number >= least, number <= 1_000_000 else {
-            throw ShellOptions.refusal(text, section, name)
+            throw ShellOptions.invalidValue(text, section, name)
         }
         return .seconds(number)
     }
 
-    private static func refusal(_ text: String, _ section: String, _ name: String) -> ConfigurationFault {
+    private static func invalidValue(_ text: String, _ section: String, _ name: String) -> ConfigurationFault {
         ConfigurationFault(message: "'\(text)' is not a valid value for \(name) in section [\(section)] of cqlshrc")
     }
 
@@ -200,7 +200,7 @@ extension ShellOptions {
     ) throws(ConfigurationFault) -> Int? {
         guard let text = file[section, name] else { return nil }
         guard let number = Int(text), range.contains(number) else {
-            throw ShellOptions.refusal(text, section, name)
+            throw ShellOptions.invalidValue(text, section, name)
         }
         return number
     }

@@ -3,7 +3,7 @@ package import DataModel
 package import Primitives
 
 /// The output format of results.
-package enum ResultForm: Sendable {
+package enum ResultFormat: Sendable {
     case table
     /// CSV with a header. Quotes distinguish empty text from null.
     case csv
@@ -33,7 +33,7 @@ package struct ShellOptions: Sendable {
     package var security = ShellSecurity()
     package var connectTimeout: Duration = .seconds(5)
     package var requestTimeout: Duration = .seconds(10)
-    package var form: ResultForm = .table
+    package var resultFormat: ResultFormat = .table
     /// Whether CSV output prefixes an apostrophe to text that a spreadsheet would evaluate.
     package var escapesFormulas: Bool = false
     /// The cqlshrc file, which has the defaults of COPY.
@@ -43,7 +43,7 @@ package struct ShellOptions: Sendable {
     /// Whether a script ends at its first error.
     package var stopsOnError: Bool = false
     /// Whether the elapsed time of each statement is shown.
-    package var tellsElapsed: Bool = false
+    package var showsElapsed: Bool = false
     /// Whether the input history is saved for later sessions.
     package var keepsHistory = true
     /// Whether to behave interactively even if the input is not a terminal.

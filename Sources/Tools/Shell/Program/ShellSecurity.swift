@@ -75,7 +75,7 @@ package struct ShellSecurity: Equatable, Sendable {
             return try await host.network.prepare(wanted)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
-            throw ShellOptions.ConfigurationFault(message: words(fault, hostName))
+            throw ShellOptions.ConfigurationFault(message: message(fault, hostName))
         }
     }
 
@@ -88,7 +88,7 @@ package struct ShellSecurity: Equatable, Sendable {
         }
     }
 
-    private func words(_ fault: SecurityFault, _ hostName: String) -> String {
+    private func message(_ fault: SecurityFault, _ hostName: String) -> String {
         switch fault {
         case .unavailable: "cannot use TLS: \(fault)"
         case .malformedTrust: "cannot use TLS with '\(trustFile(for: hostName) ?? "")': \(fault)"

@@ -24,7 +24,7 @@ package protocol ShellTerminal: Sendable {
     ///
     /// - Parameter isSecret: whether echo is disabled.
     /// - Returns: the entered line; nil if there is no terminal or the user cancels.
-    func ask(_ question: String, isSecret: Bool) -> String?
+    func prompt(_ question: String, isSecret: Bool) -> String?
 
     /// Runs an editor command on a private temporary file, and returns its exit status and what it saved.
     func edit(_ text: [UInt8], with command: String, on disk: any Disk) async throws -> (status: Int32, text: [UInt8])

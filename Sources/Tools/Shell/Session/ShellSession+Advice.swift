@@ -9,11 +9,11 @@ extension ShellSession {
     private static var examinedErrorLimit: Int { 5 }
 
     /// Prints an error in cqlsh's format, followed by its location and a suggestion.
-    func complain(_ error: any Error, of statement: String) async {
+    func reportError(_ error: any Error, of statement: String) async {
         if error is CancellationError, await cancelOnServer(statement) {
-            return complain(BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
+            return reportError(BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
         }
-        complain(ErrorText.text(error))
+        reportError(ErrorText.text(error))
         if case ClientError.timedOut = error, await cancelOnServer(statement) {
             terminal.writeError(ErrorText.cancelledOnServer + "\n")
         }
@@ -23,21 +23,21 @@ extension ShellSession {
     private func advice(on error: any Error, _ statement: String) async -> String? {
         switch error {
         case CQLError.syntaxError(let message):
-            let place: String? = StatementAdvice.onSyntax(message, of: StatementSecrets.hidden(statement))
+            let place: String? = StatementAdvice.onSyntax(message, of: StatementSecrets.redacted(statement))
             let words: [Substring] = statement.lowercased().split { !$0.isLetter }
             guard message.hasPrefix("line 0:"), words.first == "select", !words.contains("from") else { return place }
             return (place.map { $0 + "\n" } ?? "") + "SELECT requires a table, such as SELECT now() FROM system.local;"
         case CQLError.invalid(let message):
             guard let missing = StatementAdvice.Missing(message) else { return nil }
-            if errorPlace == nil { schema = SchemaNames(client) }
+            if errorLocation == nil { schema = SchemaNames(client) }
             return await advice(on: missing, statement)
         default: return await replicaAdvice(on: error, statement)
         }
     }
 
     private func replicaAdvice(on error: any Error, _ statement: String) async -> String? {
-        guard let advice = AvailabilityAdvice(error), !Task.isCancelled, !StatementSecrets.areIn(statement),
-            errorPlace == nil || complaintCount <= ShellSession.examinedErrorLimit
+        guard let advice = AvailabilityAdvice(error), !Task.isCancelled, !StatementSecrets.containsSecrets(statement),
+            errorLocation == nil || errorCount <= ShellSession.examinedErrorLimit
         else { return nil }
         let lines: [String]? = await followUp { client in
             try advice.lines(Array(try await client.query(AvailabilityAdvice.query, values: [statement]).rows))

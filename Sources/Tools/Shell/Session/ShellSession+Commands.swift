@@ -11,44 +11,44 @@ extension ShellSession {
         case .consistency(let level):
             if let level { settings.consistency = level }
             let name: String = settings.consistency.name
-            say(level == nil ? "Current consistency level is \(name)." : "Consistency level set to \(name).")
+            printLine(level == nil ? "Current consistency level is \(name)." : "Consistency level set to \(name).")
         case .serialConsistency(let level):
             if let level { settings.serialConsistency = level }
             let name: String = settings.serialConsistency.name
-            say(
+            printLine(
                 level == nil
                     ? "Current serial consistency level is \(name)." : "Serial consistency level set to \(name).")
         case .showConsistency:
-            say("Current consistency level is \(settings.consistency.name).")
-            say("Current serial consistency level is \(settings.serialConsistency.name).")
+            printLine("Current consistency level is \(settings.consistency.name).")
+            printLine("Current serial consistency level is \(settings.serialConsistency.name).")
         case .tracing(let choice):
             settings.isTracing = switched(settings.isTracing, choice, "TRACING", "Tracing")
         case .expand(.off)
         where (isInteractive || screenWidth != nil) && !settings.isExpanded && settings.isExpandedWhenWide:
             settings.isExpandedWhenWide = false
-            say("Disabled Expanded output, also of wide rows.")
+            printLine("Disabled Expanded output, also of wide rows.")
         case .expand(let choice):
             settings.isExpanded = switched(settings.isExpanded, choice, "EXPAND", "Expanded output")
         case .expandAutomatically:
             (settings.isExpanded, settings.isExpandedWhenWide) = (false, true)
-            say("Wide results are fitted to the terminal.")
+            printLine("Wide results are fitted to the terminal.")
         case .onError(let stops):
             settings.stopsOnError = stops ?? settings.stopsOnError
-            say(settings.stopsOnError ? "Scripts stop at the first error." : "Scripts continue after an error.")
-        case .edit: complain("EDIT works only at the prompt of a terminal.")
+            printLine(settings.stopsOnError ? "Scripts stop at the first error." : "Scripts continue after an error.")
+        case .edit: reportError("EDIT works only at the prompt of a terminal.")
         case .use(let keyspace): await run(statement: "USE \(keyspace)")
         case .unknownShortcut(let name):
-            complain("Unknown command \(name). HELP SHORTCUTS lists the backslash commands.")
+            reportError("Unknown command \(name). HELP SHORTCUTS lists the backslash commands.")
         case .elapsed(let choice):
-            settings.tellsElapsed = switched(settings.tellsElapsed, choice, "ELAPSED", "Elapsed time")
-        case .unicode: say("Encoding: UTF-8\nDefault encoding: UTF-8")
-        case .showReplicas(let token, let keyspace): await sayReplicas(token, keyspace)
+            settings.showsElapsed = switched(settings.showsElapsed, choice, "ELAPSED", "Elapsed time")
+        case .unicode: printLine("Encoding: UTF-8\nDefault encoding: UTF-8")
+        case .showReplicas(let token, let keyspace): await printReplicas(token, keyspace)
         case .paging(let choice): changePaging(choice)
         case .describe(let statement, let subject): await describe(statement, subject)
-        case .showVersion: await sayVersion()
-        case .showHost: await sayHost()
+        case .showVersion: await printVersion()
+        case .showHost: await printHost()
         case .showSession(let text):
-            guard let identifier = UUID(text: text) else { return complain("'\(text)' is not a session") }
+            guard let identifier = UUID(text: text) else { return reportError("'\(text)' is not a session") }
             _ = await showTrace(identifier, isPartial: true)
         case .source(let path): await runFile(path)
         case .capture, .captureOff, .captureStatus: changeCapture(command)
@@ -57,8 +57,8 @@ extension ShellSession {
         case .exit: break
         case .login(let name, let password): await logIn(name, password)
         case .history(let limit):
-            note(historyEntries.suffix(limit ?? 50).map { $0 + "\n" }.joined())
-        case .improper(let name): complain("Improper \(name) command." + improperAdvice(name))
+            printText(historyEntries.suffix(limit ?? 50).map { $0 + "\n" }.joined())
+        case .improper(let name): reportError("Improper \(name) command." + improperAdvice(name))
         }
     }
 
@@ -76,16 +76,16 @@ extension ShellSession {
     ) -> Bool {
         switch choice {
         case .show:
-            say(
+            printLine(
                 isOn
                     ? "\(description) is currently enabled. Use \(command) OFF to disable"
                     : "\(description) is currently disabled. Use \(command) ON to enable.")
         case .on:
-            if isOn { complain("\(description) is already enabled. Use \(command) OFF to disable.") }
-            if !isOn { say("Now \(description) is enabled") }
+            if isOn { reportError("\(description) is already enabled. Use \(command) OFF to disable.") }
+            if !isOn { printLine("Now \(description) is enabled") }
             return true
         case .off:
-            if isOn { say("Disabled \(description).") } else { complain("\(description) is not enabled.") }
+            if isOn { printLine("Disabled \(description).") } else { reportError("\(description) is not enabled.") }
             return false
         case .toggle: return switched(isOn, isOn ? .off : .on, command, description)
         case .value: break
@@ -101,7 +101,7 @@ extension ShellSession {
             settings.isPaging = switched(settings.isPaging, choice, "PAGING", "Query paging")
         }
         if settings.isPaging {
-            say("Page size: \(settings.pageSize)")
+            printLine("Page size: \(settings.pageSize)")
         } else {
             settings.pageSize = Settings.defaultPageSize
         }
@@ -111,21 +111,21 @@ extension ShellSession {
         switch command {
         case .capture(let path):
             if let capturePath {
-                return complain("Already capturing output to \(capturePath). Use CAPTURE OFF to disable.")
+                return reportError("Already capturing output to \(capturePath). Use CAPTURE OFF to disable.")
             }
             let full: String = expanded(path)
             do {
                 try files.append([], to: full)
             } catch {
-                return complain("Could not open '\(full)' for append: \(error)")
+                return reportError("Could not open '\(full)' for append: \(error)")
             }
             capturePath = full
-            say("Now capturing query output to '\(full)'.")
+            printLine("Now capturing query output to '\(full)'.")
         case .captureOff:
-            if capturePath == nil { return complain("Not currently capturing output.") }
+            if capturePath == nil { return reportError("Not currently capturing output.") }
             capturePath = nil
         default:
-            say(
+            printLine(
                 capturePath.map { "Currently capturing query output to '\($0)'." }
                     ?? "Currently not capturing query output.")
         }
@@ -134,19 +134,19 @@ extension ShellSession {
     private func runFile(_ path: String) async {
         let full: String = expanded(path)
         guard sourceDepth < ShellSession.sourceLimit else {
-            return complain("Could not open '\(full)': more than \(ShellSession.sourceLimit) nested SOURCE files")
+            return reportError("Could not open '\(full)': more than \(ShellSession.sourceLimit) nested SOURCE files")
         }
         let contents: [UInt8]
         do {
             contents = try files.read(full)
         } catch {
-            return complain("Could not open '\(full)': \(error)")
+            return reportError("Could not open '\(full)': \(error)")
         }
-        let place: String? = errorPlace
+        let place: String? = errorLocation
         sourceDepth += 1
         _ = await runScript(contents, source: full, isArgument: false)
         sourceDepth -= 1
-        errorPlace = place
+        errorLocation = place
     }
 
     /// Bounds the nesting of SOURCE, for a file that sources itself.
@@ -158,17 +158,17 @@ extension ShellSession {
     }
 
     private func help(_ topics: [String]) {
-        if let pages = HelpText.pages(topics) { return say(pages) }
+        if let pages = HelpText.pages(topics) { return printLine(pages) }
         let topic: String = topics.joined(separator: " ")
         let advice: String? = StatementAdvice.onName(topic, among: HelpText.topics.map { $0.lowercased() })
-        complain("*** No help on \(topic)\n" + (advice ?? "HELP lists the topics."))
+        reportError("*** No help on \(topic)\n" + (advice ?? "HELP lists the topics."))
     }
 
     private func logIn(_ name: String, _ password: String?) async {
-        guard let secret = password ?? terminal.ask("Password: ", isSecret: true) else {
+        guard let secret = password ?? terminal.prompt("Password: ", isSecret: true) else {
             // The prompt was cancelled, so the following statements must not run as the previous user.
             if terminal.isInputTerminal { _ = running.interrupt() }
-            return complain("LOGIN needs a password: LOGIN \(name) '<password>'")
+            return reportError("LOGIN needs a password: LOGIN \(name) '<password>'")
         }
         do {
             let made = try await makeClient(Credentials(user: name, password: secret), keyspace: client?.keyspace)
@@ -176,16 +176,16 @@ extension ShellSession {
             client = made
             user = name
         } catch {
-            complain(ErrorText.text(error))
+            reportError(ErrorText.text(error))
         }
     }
 
     // MARK: The server
 
     /// Prints the shell's two-line banner.
-    package func sayConnection() async {
-        await sayHost()
-        await sayVersion()
+    package func printBanner() async {
+        await printHost()
+        await printVersion()
     }
 
     private func serverNames() async -> ServerNames? {
@@ -197,38 +197,38 @@ extension ShellSession {
                 release: try row["release_version", as: String.self] ?? "",
                 language: try row["cql_version", as: String.self] ?? "")
         } catch {
-            complain(ErrorText.text(error))
+            reportError(ErrorText.text(error))
             return nil
         }
     }
 
-    private func sayHost() async {
+    private func printHost() async {
         guard let names = await serverNames() else { return }
         let cluster: String = isColored ? TextColor.blue.around(names.cluster) : names.cluster
-        say("Connected to \(cluster) at \(options.hostName):\(options.port)")
+        printLine("Connected to \(cluster) at \(options.hostName):\(options.port)")
     }
 
     /// Prints the addresses of the replicas of a token in a keyspace.
-    private func sayReplicas(_ token: Int64, _ keyspace: String?) async {
-        guard let connection = client?.openConnections.first else { return complain("not connected") }
+    private func printReplicas(_ token: Int64, _ keyspace: String?) async {
+        guard let connection = client?.openConnections.first else { return reportError("not connected") }
         guard let keyspace = keyspace ?? client?.keyspace else {
-            return complain("No keyspace specified and no current keyspace")
+            return reportError("No keyspace specified and no current keyspace")
         }
         do {
             let topology: ClusterTopology = try await ClusterTopology.read(over: connection)
-            guard topology.replication[keyspace] != nil else { return complain("Keyspace '\(keyspace)' not found.") }
+            guard topology.replication[keyspace] != nil else { return reportError("Keyspace '\(keyspace)' not found.") }
             let replicas: [Int] = topology.replicas(of: Token(token), keyspace: keyspace)
             let names: [String] = replicas.map { "'\(AddressText.text(topology.nodes[$0].address.host))'" }
-            say("[\(names.joined(separator: ", "))]")
+            printLine("[\(names.joined(separator: ", "))]")
         } catch {
-            complain(ErrorText.text(error))
+            reportError(ErrorText.text(error))
         }
     }
 
-    private func sayVersion() async {
+    private func printVersion() async {
         guard let names = await serverNames() else { return }
         let version: String = (client?.version).map { "v\($0.rawValue)" } ?? "unknown"
-        say(
+        printLine(
             "[martlet \(options.shellVersion) | Cassandra \(names.release) | CQL spec \(names.language) | "
                 + "Native protocol \(version)]")
     }

@@ -5,7 +5,7 @@ import Driver
 /// DESCRIBE: the server returns rows, which are printed as text.
 extension ShellSession {
     func describe(_ statement: String, _ subject: String) async {
-        guard let client else { return complain("not connected") }
+        guard let client else { return reportError("not connected") }
         do {
             var options = QueryOptions(consistency: .localOne)
             var rows: [Row] = []
@@ -21,9 +21,9 @@ extension ShellSession {
             show(try DescriptionText.drawn(rows, subject: subject, namesKeyspaces: client.keyspace == nil))
             showWarnings(warnings)
         } catch let error as CQLError {
-            complain(error.message)
+            reportError(error.message)
         } catch {
-            complain(ErrorText.text(error))
+            reportError(ErrorText.text(error))
         }
     }
 }

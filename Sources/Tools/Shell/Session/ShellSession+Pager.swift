@@ -5,7 +5,7 @@ extension ShellSession {
     func startPager(isWanted: Bool) {
         pager = isWanted ? Pager(terminal, running: running) : nil
         let command: String = terminal.environmentVariable("PAGER") ?? ""
-        heldOutput = pager == nil || command.allSatisfy(\.isWhitespace) ? nil : HeldOutput(command: command)
+        heldOutput = pager == nil || command.allSatisfy(\.isWhitespace) ? nil : ExternalPagerBuffer(command: command)
     }
 
     func finishPager() async {
@@ -19,7 +19,7 @@ extension ShellSession {
         guard let held = heldOutput, let height = pager?.height, held.lineCount > height || held.isWide,
             !Task.isCancelled, await held.show(on: terminal, host.disk)
         else { return releaseHeldOutput() }
-        heldOutput = HeldOutput(command: held.command)
+        heldOutput = ExternalPagerBuffer(command: held.command)
     }
 
     /// Leaves the collected output, and the rest of the statement's, to the built-in pager.

@@ -7,14 +7,14 @@ import Synchronization
 struct StatementInFlight {
     let text: String
     /// The source and line, for error messages.
-    let place: String?
+    let location: String?
     let options: QueryOptions
     let work: any BackgroundWork
-    let answer: StatementAnswer
+    let resultBox: StatementResultBox
 }
 
 /// Passes a result out of background work.
-final class StatementAnswer: Sendable {
+final class StatementResultBox: Sendable {
     let result = Mutex<Result<QueryResult, any Error>?>(nil)
 }
 
@@ -28,14 +28,14 @@ extension ShellSession {
 
     /// Submits a script entry, which may not complete before `finishStatements`. Returns false if the script must end.
     package func submit(_ entry: ScriptReader.Entry, source: String?) async -> Bool {
-        guard let client, !settings.isTracing, !settings.tellsElapsed, !settings.stopsOnError,
+        guard let client, !settings.isTracing, !settings.showsElapsed, !settings.stopsOnError,
             await mayOverlap(entry.text, client)
         else {
             await finishStatements()
-            let before: Int = stoppingComplaintCount
+            let before: Int = stoppingErrorCount
             let outcome: Outcome = await run(entry, source: source)
-            guard stoppingComplaintCount > before, !Task.isCancelled else { return outcome != .exit }
-            complain("Stopped at the first error: nothing after this statement was executed.")
+            guard stoppingErrorCount > before, !Task.isCancelled else { return outcome != .exit }
+            reportError("Stopped at the first error: nothing after this statement was executed.")
             return false
         }
         let byteCount: Int = entry.text.utf8.count
@@ -45,8 +45,8 @@ extension ShellSession {
         {
             await finish(first)
         }
-        let (text, options, answer): (String, QueryOptions, StatementAnswer) = (
-            entry.text, queryOptions, StatementAnswer()
+        let (text, options, answer): (String, QueryOptions, StatementResultBox) = (
+            entry.text, queryOptions, StatementResultBox()
         )
         let work: any BackgroundWork = host.background.run("statement", on: host.loops[0]) {
             let result: Result<QueryResult, any Error>
@@ -60,7 +60,7 @@ extension ShellSession {
         inFlightByteCount += byteCount
         inFlight.append(
             StatementInFlight(
-                text: text, place: source.map { "\($0):\(entry.line):" }, options: options, work: work, answer: answer))
+                text: text, location: source.map { "\($0):\(entry.line):" }, options: options, work: work, resultBox: answer))
         return true
     }
 
@@ -81,12 +81,12 @@ extension ShellSession {
         await first.work.wait()
         inFlight.removeFirst()
         inFlightByteCount -= first.text.utf8.count
-        errorPlace = first.place
-        switch first.answer.result.withLock({ $0 }) {
+        errorLocation = first.location
+        switch first.resultBox.result.withLock({ $0 }) {
         case .success(let result): showWarnings(result.warnings)
         case .failure(CQLError.overloaded) where StatementOrder.mayBeResent(first.text): await runAlone(first)
-        case .failure(let error): await complain(error, of: first.text)
-        case nil: complain(ErrorText.text(CancellationError()))
+        case .failure(let error): await reportError(error, of: first.text)
+        case nil: reportError(ErrorText.text(CancellationError()))
         }
     }
 
@@ -96,7 +96,7 @@ extension ShellSession {
         do {
             showWarnings(try await client?.query(statement.text, options: statement.options).warnings ?? [])
         } catch {
-            await complain(error, of: statement.text)
+            await reportError(error, of: statement.text)
         }
     }
 }

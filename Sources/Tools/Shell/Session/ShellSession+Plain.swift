@@ -5,22 +5,22 @@ import Driver
 /// Machine-readable results: CSV or JSON, with nothing else on standard output.
 extension ShellSession {
     func showPlain(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, _ shown: inout Shown
+        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, _ shown: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
         var next: QueryOptions = sent
-        if options.form == .csv { show(PlainRows.header(first.rows)) }
+        if options.resultFormat == .csv { show(PlainRows.header(first.rows)) }
         var losses: CopyLosses = CopyLosses(CopyOptions())
         defer { for line in losses.warnings { terminal.writeError(line) } }
         var hasBackslashes: Bool = false
         defer { if hasBackslashes { terminal.writeError(PlainRows.backslashWarning.line) } }
         while true {
             let text: String =
-                options.form == .csv
+                options.resultFormat == .csv
                 ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas, losses: &losses)
                 : PlainRows.json(page.rows)
             show(text)
-            if options.form == .csv, text.utf8.contains(CSVDialect().escape) { hasBackslashes = true }
+            if options.resultFormat == .csv, text.utf8.contains(CSVDialect().escape) { hasBackslashes = true }
             guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { return }
             next.pagingState = state
             page = try await client.query(statement, options: next)

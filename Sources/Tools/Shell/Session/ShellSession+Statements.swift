@@ -6,16 +6,16 @@ import Primitives
 /// Sends statements to the server and displays their results.
 extension ShellSession {
     func run(statement: String) async {
-        guard let client else { return complain("not connected") }
+        guard let client else { return reportError("not connected") }
         let started: UInt64 = host.time.monotonicNanoseconds
         do {
             let isTraced: Bool = settings.isTracing && !readsTraces(statement)
             let sent: QueryOptions = queryOptions
             let result = try await client.query(statement, options: sent, isTraced: isTraced)
             if case .schemaChange = result.outcome { schema = SchemaNames(client) }
-            var shown = Shown(result)
+            var shown = ResultDisplayState(result)
             if case .rows(let rows) = result.outcome {
-                if options.form != .table {
+                if options.resultFormat != .table {
                     try await showPlain(result, statement, sent, &shown)
                 } else if ShellSession.isQuery(statement) {
                     try await showPages(result, statement, sent, isTraced: isTraced, &shown)
@@ -25,9 +25,9 @@ extension ShellSession {
                     _ = await show(rows, hasHeader: true, firstNumber: 1, &shown)
                 }
             }
-            if settings.tellsElapsed {
+            if settings.showsElapsed {
                 let elapsed: UInt64 = host.time.monotonicNanoseconds &- started &- shown.displayNanoseconds
-                showBeside(
+                showSupplement(
                     "(\(ClockText.milliseconds(nanoseconds: elapsed, hasFraction: isInteractive && screenWidth != nil))ms elapsed)\n"
                 )
             }
@@ -36,12 +36,12 @@ extension ShellSession {
                 guard await showTrace(identifier, isPartial: false) else { break }
             }
         } catch {
-            await complain(error, of: statement)
+            await reportError(error, of: statement)
         }
     }
 
     /// The warnings, trace IDs and display state that accumulate over the pages of a result.
-    struct Shown {
+    struct ResultDisplayState {
         var warnings: [String]
         var tracingIDs: [UUID]
         /// The time spent drawing and waiting for keys, which is not part of the elapsed time.
@@ -82,7 +82,7 @@ extension ShellSession {
     }
 
     private func showPages(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, isTraced: Bool, _ shown: inout Shown
+        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, isTraced: Bool, _ shown: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
         var next: QueryOptions = sent
@@ -108,7 +108,7 @@ extension ShellSession {
     }
 
     /// Waits for the user to request the next page. Returns false if the user quits.
-    private func asksForMore(_ shown: inout Shown) async -> Bool {
+    private func asksForMore(_ shown: inout ResultDisplayState) async -> Bool {
         if heldOutput?.isFull == false { return true }
         if heldOutput == nil, let height = pager?.height {
             if settings.pageSize < height { pager?.pause() }
@@ -133,13 +133,13 @@ extension ShellSession {
     }
 
     func table(of rows: ResultRows) async -> ResultTable {
-        let painter: ValuePainter = self.painter
+        let painter: ValueFormatter = self.formatter
         let kinds: [String: String] = painter.isColored ? await columnKinds(rows.columns) : [:]
         return ResultTable(rows, kinds: kinds, painter: painter)
     }
 
     /// Shows one page of a result; false if the user quit the pager.
-    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout Shown) async -> Bool {
+    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) async -> Bool {
         let started: UInt64 = host.time.monotonicNanoseconds
         defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
         let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber, &shown)
@@ -152,11 +152,11 @@ extension ShellSession {
         if capturePath == nil, heldOutput == nil, let wantsMore = pager?.write(text, scrollsSideways: !isFitted) {
             return wantsMore
         }
-        showBeside(text)
+        showSupplement(text)
         return true
     }
 
-    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout Shown) -> String {
+    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) -> String {
         if settings.isExpanded, !table.rows.isEmpty {
             return table.drawnExpanded(firstNumber: firstNumber, screenWidth: screenWidth ?? .max)
         }
@@ -181,6 +181,6 @@ extension ShellSession {
 
     func showWarnings(_ warnings: [String]) {
         if warnings.isEmpty { return }
-        showBeside("\nWarnings :\n" + warnings.map { $0 + "\n\n" }.joined())
+        showSupplement("\nWarnings :\n" + warnings.map { $0 + "\n\n" }.joined())
     }
 }

@@ -11,28 +11,28 @@ extension ShellSession {
     func showTrace(_ identifier: UUID, isPartial: Bool) async -> Bool {
         guard let client else { return false }
         let reader: TraceReader = TraceReader(
-            client: client, time: host.time, waitLimit: options.traceWaitLimit, painter: painter)
+            client: client, time: host.time, waitLimit: options.traceWaitLimit, formatter: formatter)
         do {
             guard let trace = try await reader.awaitTrace(identifier, isPartial: isPartial) else {
-                complain("Session \(identifier) wasn't found.")
+                reportError("Session \(identifier) wasn't found.")
                 return true
             }
             if trace.microseconds == nil, !isPartial {
                 let words: String =
                     "Statement trace did not complete within \(options.traceWaitLimit.components.seconds) seconds; "
                     + "trace data may be incomplete."
-                showBeside((isColored ? TextColor.red.around(words) : words) + "\n")
+                showSupplement((isColored ? TextColor.red.around(words) : words) + "\n")
             }
             let table: ResultTable = try await reader.table(identifier, trace)
-            let title: String = painter.isColored ? TextColor.magenta.around("Tracing session: ") : "Tracing session: "
-            let width: Int = settings.isExpandedWhenWide && options.form == .table ? screenWidth ?? .max : .max
+            let title: String = formatter.isColored ? TextColor.magenta.around("Tracing session: ") : "Tracing session: "
+            let width: Int = settings.isExpandedWhenWide && options.resultFormat == .table ? screenWidth ?? .max : .max
             let drawn: String =
                 table.width > width
                 ? reader.drawn(table, trace, fitting: width)
                 : "\n" + table.drawn(hasHeader: true, hasLastBlank: isInteractive) + "\n"
             return show(table: "\n\(title)\(identifier)\n" + drawn, isFitted: settings.isExpandedWhenWide)
         } catch {
-            complain("Unable to fetch query trace: \(ErrorText.text(error))")
+            reportError("Unable to fetch query trace: \(ErrorText.text(error))")
             return !Task.isCancelled
         }
     }

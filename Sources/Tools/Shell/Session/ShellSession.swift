@@ -22,7 +22,7 @@ package actor ShellSession {
         var isExpanded = false
         /// Whether rows wider than the screen are fitted to it (EXPAND AUTO).
         var isExpandedWhenWide = true
-        var tellsElapsed = false
+        var showsElapsed = false
         var stopsOnError: Bool = false
 
         static let defaultPageSize: Int32 = 100
@@ -52,11 +52,11 @@ package actor ShellSession {
     var capturePath: String?
     var historyEntries: [String] = []
     /// The source and line that prefix an entry's errors; nil for interactive input.
-    var errorPlace: String?
+    var errorLocation: String?
     /// The number of errors reported.
-    package private(set) var complaintCount = 0
+    package private(set) var errorCount = 0
     /// The number of errors reported while ON ERROR STOP was in effect.
-    package private(set) var stoppingComplaintCount: Int = 0
+    package private(set) var stoppingErrorCount: Int = 0
     /// The script statements in flight, oldest first.
     var inFlight: [StatementInFlight] = []
     var inFlightByteCount = 0
@@ -69,7 +69,7 @@ package actor ShellSession {
     /// Receives the output while an interactive statement runs.
     var pager: Pager?
     /// Receives the output instead of `pager` if `$PAGER` is set.
-    var heldOutput: HeldOutput?
+    var heldOutput: ExternalPagerBuffer?
 
     package init(
         options: ShellOptions, isInteractive: Bool, terminal: any ShellTerminal, files: any ShellFiles, host: Host
@@ -86,7 +86,7 @@ package actor ShellSession {
         self.user = options.login.user
         self.settings = Settings(
             consistency: options.consistency, serialConsistency: options.serialConsistency,
-            tellsElapsed: options.tellsElapsed, stopsOnError: options.stopsOnError)
+            showsElapsed: options.showsElapsed, stopsOnError: options.stopsOnError)
     }
 
     /// Connects, and switches to the keyspace of the options.
@@ -96,7 +96,7 @@ package actor ShellSession {
         do {
             client = try await makeClient(options.login.credentials, keyspace: options.keyspace)
         } catch ClientError.authenticationRequired(let className) {
-            guard options.login.credentials == nil, let asked = askWhoLogsIn() else {
+            guard options.login.credentials == nil, let asked = promptForCredentials() else {
                 throw ClientError.authenticationRequired(className: className)
             }
             client = try await makeClient(asked, keyspace: options.keyspace)
@@ -105,11 +105,11 @@ package actor ShellSession {
     }
 
     /// If a user name was given, prompts for the password even when statements come from a pipe.
-    private func askWhoLogsIn() -> Credentials? {
+    private func promptForCredentials() -> Credentials? {
         var name: String? = options.login.user
-        if name == nil, terminal.isInputTerminal { name = terminal.ask("Username: ", isSecret: false) }
+        if name == nil, terminal.isInputTerminal { name = terminal.prompt("Username: ", isSecret: false) }
         guard let name, !name.isEmpty else { return nil }
-        guard let secret = options.login.password ?? terminal.ask("Password: ", isSecret: true) else { return nil }
+        guard let secret = options.login.password ?? terminal.prompt("Password: ", isSecret: true) else { return nil }
         return Credentials(user: name, password: secret)
     }
 
@@ -161,18 +161,18 @@ package actor ShellSession {
         do throws(UnreadableText) {
             lines.append(try ExplainingDecoder.decode(contents, isArgument ? nil : options.encoding))
         } catch {
-            complain(ShellSession.words(error, source) + ". No statements were executed.")
+            reportError(ShellSession.message(error, source) + ". No statements were executed.")
             return .failed
         }
         lines.finish()
         var reader = ScriptReader()
-        let before: Int = complaintCount
+        let before: Int = errorCount
         while let line = lines.next() {
             for entry in reader.append(line: line, end: lines.lineEnd) {
                 if await stops(atLine: entry.line, of: source) { return .failed }
                 let rows: [String] = lines.takeRows(of: entry)
                 guard await inputRows.submit(entry, rows: rows, source: source, in: self) else {
-                    return complaintCount == before ? .exit : .failed
+                    return errorCount == before ? .exit : .failed
                 }
                 reader.skip(lineCount: rows.count)
             }
@@ -184,11 +184,11 @@ package actor ShellSession {
                 _ = await submit(rest, source: source)
             } else {
                 await finishStatements()
-                complainOfRemainder(rest, source: source)
+                reportIncompleteStatement(rest, source: source)
             }
         }
         await finishStatements()
-        return complaintCount == before ? .succeeded : .failed
+        return errorCount == before ? .succeeded : .failed
     }
 
     /// Whether the user has interrupted the script. If so, reports the first line that was not executed.
@@ -197,8 +197,8 @@ package actor ShellSession {
     package func stops(atLine line: Int, of source: String) async -> Bool {
         guard Task.isCancelled else { return false }
         await finishStatements()
-        errorPlace = "\(source):\(line):"
-        complain("Interrupted: the remaining statements were not executed.")
+        errorLocation = "\(source):\(line):"
+        reportError("Interrupted: the remaining statements were not executed.")
         return true
     }
 
@@ -206,13 +206,13 @@ package actor ShellSession {
     ///
     /// - Parameter source: the name of the entry's input; nil for interactive input.
     package func run(_ entry: ScriptReader.Entry, source: String?) async -> Outcome {
-        errorPlace = source.map { "\($0):\(entry.line):" }
-        let before: Int = complaintCount
-        startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.form == .table)
+        errorLocation = source.map { "\($0):\(entry.line):" }
+        let before: Int = errorCount
+        startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.resultFormat == .table)
         let prefix: LevelPrefix? = LevelPrefix(entry.text)
         let readsRows: Bool = CopyCommand.readsInput(prefix?.statement ?? entry.text)
         if readsRows { inputRows.begin(in: self) }
-        defer { if readsRows { inputRows.end(hasFailed: complaintCount != before, in: self) } }
+        defer { if readsRows { inputRows.end(hasFailed: errorCount != before, in: self) } }
         if let prefix {
             await run(prefix)
         } else if let command = ClientCommand.parse(entry.text) {
@@ -222,8 +222,8 @@ package actor ShellSession {
             await run(statementOrCopy: entry.text)
         }
         await finishPager()
-        if let failure = terminal.takeOutputFailure() { complain("The output is incomplete: \(failure)") }
-        return complaintCount == before ? .succeeded : .failed
+        if let failure = terminal.takeOutputFailure() { reportError("The output is incomplete: \(failure)") }
+        return errorCount == before ? .succeeded : .failed
     }
 
     private func run(_ prefix: LevelPrefix) async {
@@ -244,25 +244,25 @@ package actor ShellSession {
         case .success(let command):
             await finishPager()
             await copy(command, prefix: prefix)
-        case .failure(let fault): complain(fault.message)
+        case .failure(let fault): reportError(fault.message)
         case nil: await run(statement: text)
         }
     }
 
     /// Returns the error message for a script that cannot be decoded.
-    package static func words(_ fault: UnreadableText, _ source: String) -> String {
-        "Can't read '\(source)': \(fault.words { "--encoding \($0.rawValue)" })"
+    package static func message(_ fault: UnreadableText, _ source: String) -> String {
+        "Can't read '\(source)': \(fault.message { "--encoding \($0.rawValue)" })"
     }
 
     /// Reports that the rest of standard input cannot be decoded.
-    package func complainOfInput(_ fault: UnreadableText, fromLine line: Int) {
-        errorPlace = nil
-        complain(ShellSession.words(fault, "<stdin>") + ". Nothing from line \(line) on was executed.")
+    package func reportUnreadableInput(_ fault: UnreadableText, fromLine line: Int) {
+        errorLocation = nil
+        reportError(ShellSession.message(fault, "<stdin>") + ". Nothing from line \(line) on was executed.")
     }
 
-    package func complainOfRemainder(_ entry: ScriptReader.Entry, source: String?) {
-        errorPlace = source.map { "\($0):\(entry.line):" }
-        complain("Incomplete statement at end of file")
+    package func reportIncompleteStatement(_ entry: ScriptReader.Entry, source: String?) {
+        errorLocation = source.map { "\($0):\(entry.line):" }
+        reportError("Incomplete statement at end of file")
         terminal.writeError(StatementAdvice.onIncomplete(entry.text) + "\n")
     }
 
@@ -275,7 +275,7 @@ package actor ShellSession {
             try files.append(Array(text.utf8), to: capturePath)
         } catch {
             self.capturePath = nil
-            complain("Could not write to '\(capturePath)': \(error)")
+            reportError("Could not write to '\(capturePath)': \(error)")
         }
     }
 
@@ -293,31 +293,31 @@ package actor ShellSession {
     }
 
     /// Shows information that accompanies a result, such as the elapsed time.
-    func showBeside(_ text: String) {
-        if options.form == .table { show(text) } else { terminal.writeError(text) }
+    func showSupplement(_ text: String) {
+        if options.resultFormat == .table { show(text) } else { terminal.writeError(text) }
     }
 
     /// Prints an informational line.
-    func say(_ text: String) {
-        note(text + "\n")
+    func printLine(_ text: String) {
+        printText(text + "\n")
     }
 
     /// Prints information without a newline. With CSV or JSON output, it goes to standard error.
-    func note(_ text: String) {
-        if options.form == .table { display(text) } else { terminal.writeError(text) }
+    func printText(_ text: String) {
+        if options.resultFormat == .table { display(text) } else { terminal.writeError(text) }
     }
 
     /// Reports an error.
-    func complain(_ text: String) {
+    func reportError(_ text: String) {
         releaseHeldOutput()
-        complaintCount += 1
-        if settings.stopsOnError { stoppingComplaintCount += 1 }
-        let words: String = (errorPlace ?? "") + text
+        errorCount += 1
+        if settings.stopsOnError { stoppingErrorCount += 1 }
+        let words: String = (errorLocation ?? "") + text
         terminal.writeError((isColored ? TextColor.red.around(words) : words) + "\n")
     }
 
-    var painter: ValuePainter {
-        var painter = ValuePainter(isColored: isColored && capturePath == nil)
+    var formatter: ValueFormatter {
+        var painter = ValueFormatter(isColored: isColored && capturePath == nil)
         painter.timeFormat = options.timeFormat(isAtPrompt: isInteractive && screenWidth != nil)
         painter.floatPrecision = options.floatPrecision
         painter.doublePrecision = options.doublePrecision

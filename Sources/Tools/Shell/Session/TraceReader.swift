@@ -18,7 +18,7 @@ struct TraceReader {
     let client: CQLSession
     let time: any TimeSource
     let waitLimit: Duration
-    let painter: ValuePainter
+    let formatter: ValueFormatter
 
     /// Polls a session until it has a duration or the wait times out.
     func awaitTrace(_ identifier: UUID, isPartial: Bool) async throws -> Trace? {
@@ -56,8 +56,8 @@ struct TraceReader {
         func line(_ activity: String, _ microseconds: Int64, _ source: [UInt8]?, _ elapsed: Int64?) -> [StyledText] {
             let time: String = ClockText.dateAndTime(microseconds: microseconds) ?? String(microseconds)
             return [
-                painter.string(activity), painter.string(time), address(source),
-                elapsed.map { painter.number($0) } ?? painter.string("--"), address(trace.client),
+                formatter.string(activity), formatter.string(time), address(source),
+                elapsed.map { formatter.number($0) } ?? formatter.string("--"), address(trace.client),
             ]
         }
         var rows: [[StyledText]] = [line(trace.request, started, trace.coordinator, 0)]
@@ -73,16 +73,16 @@ struct TraceReader {
             rows.append(line("Request complete", started &+ duration, trace.coordinator, duration))
         }
         let names: [String] = ["activity", "timestamp", "source", "source_elapsed", "client"]
-        return ResultTable(names: names.map { painter.name($0) }, rows: rows)
+        return ResultTable(names: names.map { formatter.name($0) }, rows: rows)
     }
 
     /// Draws the result of `table` for a narrow terminal, with the start time and the client above it.
     func drawn(_ table: ResultTable, _ trace: Trace, fitting width: Int) -> String {
         let start: String =
-            painter.timeFormat?.text(milliseconds: trace.startedMilliseconds)
+            formatter.timeFormat?.text(milliseconds: trace.startedMilliseconds)
             ?? ClockText.timestamp(milliseconds: trace.startedMilliseconds)
         let narrow: ResultTable = ResultTable(
-            names: ["activity", "source", "µs"].map { painter.name($0) },
+            names: ["activity", "source", "µs"].map { formatter.name($0) },
             rows: table.rows.map { [$0[0], $0[2], $0[3]] })
         var widths: [Int] = narrow.widths
         widths[0] = max(narrow.names[0].width, widths[0] - max(0, narrow.width - width))
@@ -91,8 +91,8 @@ struct TraceReader {
     }
 
     private func address(_ bytes: [UInt8]?) -> StyledText {
-        guard let bytes else { return painter.null }
-        return painter.text(of: bytes.span.bytes, type: .inet)
+        guard let bytes else { return formatter.null }
+        return formatter.text(of: bytes.span.bytes, type: .inet)
     }
 
     /// Returns the time of a time-based UUID, in microseconds since 1970.

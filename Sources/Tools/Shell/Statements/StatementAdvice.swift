@@ -14,8 +14,8 @@ package enum StatementAdvice {
         guard place.count == 2, let line = Int(place[0]), let column = Int(place[1]) else { return nil }
         let lines: [Substring] = statement.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }
         let isEnd: Bool = line == 0
-        let hasPassword: Bool = StatementSecrets.areIn(statement)
-        if hasPassword, isEnd || message.contains(StatementSecrets.mask) { return words(message, "", isEnd: isEnd) }
+        let hasPassword: Bool = StatementSecrets.containsSecrets(statement)
+        if hasPassword, isEnd || message.contains(StatementSecrets.mask) { return suggestion(message, "", isEnd: isEnd) }
         guard let shown = isEnd ? lines.last : lines.indices.contains(line - 1) ? lines[line - 1] : nil else {
             return nil
         }
@@ -25,7 +25,7 @@ package enum StatementAdvice {
         // The text after the error may contain a password.
         let visible: String = hasPassword ? before + word : String(shown)
         let advice: String? =
-            onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first) ?? words(message, word, isEnd: isEnd)
+            onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first) ?? suggestion(message, word, isEnd: isEnd)
         return excerpt(visible, marking: DisplayWidth.of(before)) + (advice.map { "\n" + $0 } ?? "")
     }
 
@@ -61,13 +61,13 @@ package enum StatementAdvice {
     }
 
     /// Suggests what was expected at the error's location.
-    private static func words(_ message: String, _ word: String, isEnd: Bool) -> String? {
+    private static func suggestion(_ message: String, _ word: String, isEnd: Bool) -> String? {
         let keyword: String? = expected(message)
         if isEnd { return "The statement is not complete" + (keyword.map { ": \($0) is missing." } ?? ".") }
-        if let keyword, !isAlike(word, keyword) { return "Expected here: \(keyword)" }
+        if let keyword, !isSimilar(word, keyword) { return "Expected here: \(keyword)" }
         let known: [String] = Vocabulary.keywords + Vocabulary.statementStarts
         guard word.count > 2, !known.contains(word.uppercased()) else { return nil }
-        guard let meant = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isAlike(word, meant)
+        guard let meant = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isSimilar(word, meant)
         else { return nil }
         return "Did you mean \(meant)?"
     }
@@ -80,14 +80,14 @@ package enum StatementAdvice {
         return name.hasPrefix("'") || name == "IDENT" ? (name == "IDENT" ? "a name" : String(name)) : nil
     }
 
-    private static func isAlike(_ word: String, _ other: String) -> Bool {
+    private static func isSimilar(_ word: String, _ other: String) -> Bool {
         // A transposition counts as two edits.
         !word.isEmpty && EditDistance.between(word.uppercased(), other.uppercased()) <= (other.count < 4 ? 1 : 2)
     }
 
     /// Suggests the existing name that is closest to an unknown one.
     package static func onName(_ name: String, among names: [String]) -> String? {
-        guard let nearest = EditDistance.nearest(to: name.lowercased(), among: names), isAlike(name, nearest) else {
+        guard let nearest = EditDistance.nearest(to: name.lowercased(), among: names), isSimilar(name, nearest) else {
             return nil
         }
         return "Did you mean \(nearest)?"

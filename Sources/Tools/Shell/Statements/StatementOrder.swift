@@ -7,7 +7,7 @@ import CQL
 /// statements that read existing data: queries, conditions and list operations.
 package enum StatementOrder {
     /// Whether a statement's effect is independent of execution order, given a timestamp in script order.
-    package static func isFree(_ text: String) -> Bool { tables(ofFree: text) != nil }
+    package static func isOrderIndependent(_ text: String) -> Bool { tables(ofFree: text) != nil }
 
     /// Returns the tables that a statement writes; nil unless it is order-independent.
     static func tables(ofFree text: String) -> [QualifiedName]? {
@@ -23,7 +23,7 @@ package enum StatementOrder {
         case .batch(let batch): writes = batch.statements
         default: return nil
         }
-        return writes.allSatisfy { isFree($0) } ? writes.map(table) : nil
+        return writes.allSatisfy { isOrderIndependent($0) } ? writes.map(table) : nil
     }
 
     private static func table(of modification: Modification) -> QualifiedName {
@@ -42,16 +42,16 @@ package enum StatementOrder {
         return !text.contains("[") || words.first == "INSERT" || words.first != "BEGIN" && !words.contains("IN")
     }
 
-    private static func isFree(_ modification: Modification) -> Bool {
+    private static func isOrderIndependent(_ modification: Modification) -> Bool {
         switch modification {
         case .insert(let insert): !insert.ifNotExists
         case .insertJSON(let insert): !insert.ifNotExists
-        case .update(let update): update.condition == .none && update.assignments.allSatisfy { isFree($0) }
-        case .delete(let delete): delete.condition == .none && delete.deletions.allSatisfy { isFree($0) }
+        case .update(let update): update.condition == .none && update.assignments.allSatisfy { isOrderIndependent($0) }
+        case .delete(let delete): delete.condition == .none && delete.deletions.allSatisfy { isOrderIndependent($0) }
         }
     }
 
-    private static func isFree(_ assignment: Assignment) -> Bool {
+    private static func isOrderIndependent(_ assignment: Assignment) -> Bool {
         switch assignment {
         case .set, .setField: true
         case .add(_, let value), .subtract(_, let value): isCommutative(value)
@@ -60,7 +60,7 @@ package enum StatementOrder {
         }
     }
 
-    private static func isFree(_ deletion: DeletionTarget) -> Bool {
+    private static func isOrderIndependent(_ deletion: DeletionTarget) -> Bool {
         if case .element = deletion { false } else { true }
     }
 

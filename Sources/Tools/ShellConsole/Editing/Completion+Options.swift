@@ -7,7 +7,7 @@ extension Completion {
         let expected: Set<String> = match.placeholders
         if expected.contains("<copy_option>") { return copyOptions }
         if words.first == "copy" {
-            return words.last == "=" && truthOptions.contains(words[words.count - 2]) ? ["true", "false"] : []
+            return words.last == "=" && booleanOptions.contains(words[words.count - 2]) ? ["true", "false"] : []
         }
         if expected.contains("<data_type>") { return Vocabulary.types }
         if expected.contains("<mask>") { return words.last == "with" ? functions.filter { $0.hasPrefix("mask_") } : [] }
@@ -46,7 +46,7 @@ extension Completion {
     ]
 
     /// The Boolean options of COPY.
-    private static let truthOptions: Set<String> = ["header", "dryrun", "skipinitialspace", "escapeformulas"]
+    private static let booleanOptions: Set<String> = ["header", "dryrun", "skipinitialspace", "escapeformulas"]
 
     private static let functions: [String] = HelpText.functionGroups.flatMap { CommandWords.split($0.names) }
 

@@ -8,13 +8,13 @@ extension LineEditor {
     /// - Parameter bytes: nil if the paste was too long.
     mutating func paste(_ bytes: [UInt8]?) -> Action? {
         guard let bytes else {
-            return .refused("The pasted text is too long and was discarded. Use SOURCE '<file>' for long input.")
+            return .rejected("The pasted text is too long and was discarded. Use SOURCE '<file>' for long input.")
         }
         let decoded: [UInt8]
         do throws(UndecodableText) {
             decoded = try TextDecoder.decode(bytes, .utf8)
         } catch {
-            return .refused(
+            return .rejected(
                 "The pasted text was discarded: line \(error.line), column \(error.column) has a byte that is not UTF-8."
             )
         }
@@ -23,11 +23,11 @@ extension LineEditor {
             pastedTail = cutTail()
         }
         pastedLines = lines.reversed()
-        return takePasted()
+        return insertNextPastedLine()
     }
 
     /// Inserts the next pasted line. Returns nil if there is none, or if it is the last, unterminated line.
-    package mutating func takePasted() -> Action? {
+    package mutating func insertNextPastedLine() -> Action? {
         guard let line = pastedLines.popLast() else { return nil }
         insert(Array(line))
         if !pastedLines.isEmpty { return accept() }
@@ -49,7 +49,7 @@ extension LineEditor {
     }
 
     /// Restores the text that the command did not read.
-    package mutating func giveBack(pasted text: [UInt8]) {
+    package mutating func restore(pasted text: [UInt8]) {
         pastedLines = LineEditor.lines(text).reversed()
     }
 

@@ -8,7 +8,7 @@ package struct LineEditor: Sendable {
     package enum Action: Equatable, Sendable {
         case accepted(String)
         /// The line or a paste was rejected, with a message for the user.
-        case refused(String)
+        case rejected(String)
         /// Ctrl-C: the line is dropped.
         case interrupted
         /// Ctrl-D on an empty line.
@@ -180,13 +180,13 @@ package struct LineEditor: Sendable {
         if isOverfull {
             begin()
             dropPasted()
-            return .refused(
+            return .rejected(
                 "The line has more than \(LineEditor.characterLimit) characters and was discarded. Save it in a "
                     + "file and use SOURCE '<file>'.")
         }
         if let stray, text.contains(LineEditor.mark) {
             dropPasted()
-            return .refused(
+            return .rejected(
                 "The line was not accepted: the byte \(LineEditor.digits(stray)), shown as \(LineEditor.mark), "
                     + "is not UTF-8. Correct it, and set the terminal to UTF-8.")
         }

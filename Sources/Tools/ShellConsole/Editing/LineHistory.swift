@@ -45,7 +45,7 @@ package struct LineHistory: Equatable, Sendable {
         return entries.contains { entry in
             let words: [String] = CommandWords.split(entry.text)
             return words.count > 2 && words[0].lowercased() == "login"
-                || StatementSecrets.areIn(LevelPrefix(entry.text)?.statement ?? entry.text)
+                || StatementSecrets.containsSecrets(LevelPrefix(entry.text)?.statement ?? entry.text)
         }
     }
 

@@ -59,7 +59,7 @@ package struct LineScreen: Sendable {
     }
 
     /// Resets the state after the screen was cleared.
-    package mutating func forget() {
+    package mutating func reset() {
         cursorRow = 0
         lastRow = 0
     }

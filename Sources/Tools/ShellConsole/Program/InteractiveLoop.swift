@@ -48,7 +48,7 @@ struct InteractiveLoop {
             _ = running.interrupt()
             return true
         }
-        await session.sayConnection()
+        await session.printBanner()
         terminal.write("Use HELP for help.\n")
         await loadHistory()
         while true {
@@ -56,7 +56,7 @@ struct InteractiveLoop {
             switch await readLine(prompt) {
             case .ended:
                 terminal.write("\n")
-                if let rest = reader.takeRemainder() { await session.complainOfRemainder(rest, source: nil) }
+                if let rest = reader.takeRemainder() { await session.reportIncompleteStatement(rest, source: nil) }
                 return
             case .interrupted:
                 reader = ScriptReader()
@@ -87,7 +87,7 @@ struct InteractiveLoop {
             line: line, end: terminal.isInputTerminal ? "\n" : session.inputLines.lineEnd)
         pendingLines.append(line)
         if !reader.isInsideStatement {
-            await remember()
+            await addToHistory()
             pendingLines = []
         }
         if reader.isInsideStatement, command == .exit || command == .help(topics: []) {
@@ -101,21 +101,21 @@ struct InteractiveLoop {
         let session: ShellSession = self.session
         for (index, entry) in entries.enumerated() {
             if running.takeInterrupt() {
-                forgetRest(isMore: false, cause: "Interrupted")
+                discardPendingInput(isMore: false, cause: "Interrupted")
                 terminal.writeError("Interrupted: this statement was not executed.\n")
                 break
             }
-            let before: Int = await session.stoppingComplaintCount
+            let before: Int = await session.stoppingErrorCount
             let (outcome, isInterrupted) = await execute(entry)
             if outcome == .exit { return true }
-            let isStopped: Bool = await session.stoppingComplaintCount > before
+            let isStopped: Bool = await session.stoppingErrorCount > before
             // With --tty the input can be a pipe, in which case all remaining input is the script.
             if isStopped, !terminal.isInputTerminal {
-                forgetRest(isMore: true, cause: "Stopped")
+                discardPendingInput(isMore: true, cause: "Stopped")
                 return true
             }
             if isInterrupted || isStopped {
-                forgetRest(isMore: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
+                discardPendingInput(isMore: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
                 break
             }
         }
@@ -135,13 +135,13 @@ struct InteractiveLoop {
         let (outcome, isInterrupted) = await running.run(on: host) { await session.run(entry, source: nil) }
         if readsRows {
             let rest: [UInt8] = session.inputLines.takeRest()
-            if isPasted { editor.giveBack(pasted: rest) } else { (typed, typedOffset) = (rest, 0) }
+            if isPasted { editor.restore(pasted: rest) } else { (typed, typedOffset) = (rest, 0) }
         }
         return (outcome, isInterrupted)
     }
 
     /// Discards what was typed or pasted with the statement.
-    private mutating func forgetRest(isMore: Bool, cause: String) {
+    private mutating func discardPendingInput(isMore: Bool, cause: String) {
         let isForgotten: Bool = isMore || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
         // Without bracketed paste, a long text arrives in parts, and the later ones are still in the terminal.
         if typedOffset < typed.count || typed.count >= InteractiveLoop.pastePartByteCount, terminal.enterRawMode() {
@@ -173,7 +173,7 @@ struct InteractiveLoop {
             _ = running.takeInterrupt()  // it was meant for the editor
             if status == 0, saved != original {
                 let lines: [UInt8] = try TextDecoder.decode(saved)
-                editor.giveBack(pasted: lines + (lines.last == 0x0A ? [] : [0x0A]) + editor.takePastedText())
+                editor.restore(pasted: lines + (lines.last == 0x0A ? [] : [0x0A]) + editor.takePastedText())
                 reader = ScriptReader()
                 pendingLines = []
                 return true
@@ -200,7 +200,7 @@ struct InteractiveLoop {
         await session.setHistory(editor.history.shown)
     }
 
-    private mutating func remember() async {
+    private mutating func addToHistory() async {
         let whole: String = pendingLines.joined(separator: "\n")
         let isSecret: Bool = LineHistory.hasPassword(whole)
         editor.history.add(whole, isSecret: isSecret)
@@ -225,7 +225,7 @@ struct InteractiveLoop {
     private mutating func readLine(_ prompt: String) async -> LineEvent {
         editor.begin()
         // Not in raw mode, where Ctrl-C would be read only after the whole paste.
-        if let action = editor.takePasted(), let event = await react(to: action, prompt) { return event }
+        if let action = editor.insertNextPastedLine(), let event = await react(to: action, prompt) { return event }
         guard terminal.isInputTerminal, terminal.enterRawMode() else { return await readPlainLine(prompt) }
         // Enable bracketed paste while reading, so that pasted tabs do not trigger completion.
         terminal.write("\u{1B}[?2004h")
@@ -260,7 +260,7 @@ struct InteractiveLoop {
                 screen.draw(prompt: prompt, text: shown, cursor: shown.count, columns: terminal.columnCount ?? 80))
             terminal.write(screen.finish())
             return .line(line)
-        case .refused(let words):
+        case .rejected(let words):
             draw(prompt)
             terminal.write(screen.finish())
             terminal.writeError(words + "\n")
@@ -271,7 +271,7 @@ struct InteractiveLoop {
         case .ended: return .ended
         case .clearScreen:
             terminal.write("\u{1B}[H\u{1B}[2J")
-            screen.forget()
+            screen.reset()
             return nil
         case .openEditor:
             draw(prompt)
@@ -296,7 +296,7 @@ struct InteractiveLoop {
         terminal.write(prompt)
         defer { _ = running.takeInterrupt() }
         if let line = session.inputLines.next() { return .line(line) }
-        if let fault = session.inputLines.fault { await session.complainOfInput(fault, fromLine: reader.nextLine) }
+        if let fault = session.inputLines.fault { await session.reportUnreadableInput(fault, fromLine: reader.nextLine) }
         return .ended
     }
 

@@ -48,7 +48,7 @@ package struct LoginSources {
         login.add(
             user: variable(LoginSources.userVariable), password: variable(LoginSources.passwordVariable),
             from: "the environment")
-        if credentialsFile == nil { addUsualFile(settings, to: &login) }
+        if credentialsFile == nil { addDefaultFile(settings, to: &login) }
         guard let settings else { return login }
         let before: Login = login
         for section in ["authentication", "auth_provider"] {
@@ -62,7 +62,7 @@ package struct LoginSources {
     }
 
     /// Uses the default credentials file, or the one in cqlshrc, if it exists and other users cannot read it.
-    private mutating func addUsualFile(_ settings: ShellConfiguration?, to login: inout Login) {
+    private mutating func addDefaultFile(_ settings: ShellConfiguration?, to login: inout Login) {
         guard let path = settings?["authentication", "credentials"] ?? home.map({ $0 + "/.cassandra/credentials" })
         else { return }
         do throws(ShellOptions.ConfigurationFault) {

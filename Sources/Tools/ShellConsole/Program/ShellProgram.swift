@@ -28,14 +28,14 @@ package enum ShellProgram {
         do {
             try await session.connect()
         } catch {
-            terminal.writeError("Connection error: \(words(on: error, options))\n")
+            terminal.writeError("Connection error: \(message(on: error, options))\n")
             return couldNotStart
         }
         let status: Int32
         if isInteractive {
             var loop = InteractiveLoop(session: session, terminal: terminal, files: files, host: host)
             await loop.run()
-            status = await session.stoppingComplaintCount > 0 && !terminal.isInputTerminal ? statementFailed : succeeded
+            status = await session.stoppingErrorCount > 0 && !terminal.isInputTerminal ? statementFailed : succeeded
         } else {
             let script: InterruptibleWork = session.running
             // The first Ctrl-C waits for statements in flight; the second exits immediately.
@@ -49,7 +49,7 @@ package enum ShellProgram {
     }
 
     /// Returns the message for a connection error, with advice.
-    package static func words(on error: any Error, _ options: ShellOptions) -> String {
+    package static func message(on error: any Error, _ options: ShellOptions) -> String {
         switch error {
         case let fault as ShellOptions.ConfigurationFault: return fault.message
         case ClientError.authenticationRequired:

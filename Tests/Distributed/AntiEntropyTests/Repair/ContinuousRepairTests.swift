@@ -35,7 +35,7 @@ import Testing
         #expect(next([]) == nil)
         #expect(next([ContinuousRepairTests.candidate(951)]) == nil)
         #expect(next([ContinuousRepairTests.candidate(950)]) == 0)
-        let old = [900, 800, TokenSeconds.never, 850].map { ContinuousRepairTests.candidate($0) }
+        let old = [900, 800, TokenTimeMap.never, 850].map { ContinuousRepairTests.candidate($0) }
         #expect(next(old) == 2)
         #expect(next(old, isPaced: false) == nil)
         let missed: [RepairSchedule.Candidate] = old + [ContinuousRepairTests.candidate(999, missed: true)]
@@ -50,8 +50,8 @@ import Testing
         let schedule = RepairSchedule(windowSeconds: 86_400)
         #expect(schedule.gapSeconds(candidateCount: 432) == 100)
         #expect(schedule.gapSeconds(candidateCount: 0) == 43_200)
-        #expect(!schedule.isOverdue(TokenSeconds.never, madeAtSeconds: 1_000, 87_400))
-        #expect(schedule.isOverdue(TokenSeconds.never, madeAtSeconds: 1_000, 87_401))
+        #expect(!schedule.isOverdue(TokenTimeMap.never, madeAtSeconds: 1_000, 87_400))
+        #expect(schedule.isOverdue(TokenTimeMap.never, madeAtSeconds: 1_000, 87_401))
         #expect(!schedule.isOverdue(1_000, madeAtSeconds: 0, 87_400))
         #expect(schedule.isOverdue(1_000, madeAtSeconds: 0, 87_401))
     }
@@ -105,7 +105,7 @@ import Testing
     // MARK: Nodes
 
     private static func areEqual(_ test: CoordinatedWorld) async throws -> Bool {
-        var pages: [UnitPage] = []
+        var pages: [RowHashPage] = []
         for node in test.nodes.compactMap(\.self) { pages.append(try await node.units()) }
         return pages.allSatisfy { $0 == pages[0] }
     }

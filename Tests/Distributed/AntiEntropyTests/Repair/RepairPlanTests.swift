@@ -135,7 +135,7 @@ import Testing
 
     @Test func findingsCountAllRangesAndListALimitedNumber() {
         var findings = RepairFindings()
-        let row = UnitDifference(token: Token(0), key: [1], clustering: [], hashes: [nil, UnitHash(low: 1, high: 1)])
+        let row = RowDifference(token: Token(0), key: [1], clustering: [], hashes: [nil, UnitHash(low: 1, high: 1)])
         for end in 0...RepairFindings.rangeLimit {
             for isFirst in [true, false] { findings.add([row], in: target(end, [0, 1]), isFirst: isFirst) }
         }

@@ -20,7 +20,7 @@ import Testing
     }
 
     private static func areEqual(_ test: CoordinatedWorld) async throws -> Bool {
-        var pages: [UnitPage] = []
+        var pages: [RowHashPage] = []
         for node in test.nodes.compactMap(\.self) { pages.append(try await node.units()) }
         return pages.allSatisfy { $0 == pages[0] }
     }
@@ -97,7 +97,7 @@ import Testing
             let loop: any Loop = node.host.loops[0]
             let cut: Int64? = try await LoopWork<Int64?, any Error>("repair", on: loop, of: node.host) {
                 let session = RepairSession(
-                    target, RepairManner(), local: node.id, messenger: node.messages, host: node.host, loop: loop
+                    target, RepairStrategy(), local: node.id, messenger: node.messages, host: node.host, loop: loop
                 ) { counts, _ in #expect(counts.rowsStreamed == 0) }
                 session.foundDifferences = { _ in
                     _ = LoopWork<Void, any Error>("write", on: loop, of: node.host) { try await node.put(write) }
@@ -129,7 +129,7 @@ import Testing
             let node: CoordinatedNode = try #require(test.nodes[0])
             let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
             let target: RepairTarget = try #require(try node.plan(RepairOptions(keyspace: "ks"), [table]).targets.first)
-            let place = RepairPlace(table: table.id, tokens: try #require(target.range.tokens))
+            let place = RepairScope(table: table.id, tokens: try #require(target.range.tokens))
             let answer: [UInt8] = try await LoopWork<[UInt8], any Error>("mark", on: node.host.loops[0], of: node.host)
             {
                 func ask(_ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
@@ -140,7 +140,7 @@ import Testing
                     node.watermarks.holds.begin(table.id)
                     node.watermarks.holds.end(table.id)
                 }
-                var manner = RepairManner()
+                var manner = RepairStrategy()
                 manner.isPreview = true
                 try await RepairSession(
                     target, manner, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
@@ -159,7 +159,7 @@ import Testing
             try await RepairSafetyTests.put([.deletePartition], at: 2, seconds: test.nowSeconds, on: [0, 1], test)
             let node: CoordinatedNode = try #require(test.nodes[0])
             #expect(try await node.repair().state == .completed)
-            #expect(RepairSafetyTests.watermark(node) > TokenSeconds.never)
+            #expect(RepairSafetyTests.watermark(node) > TokenTimeMap.never)
             test.crash(2)
             try await test.restart(2)
             #expect(try await RepairSafetyTests.areEqual(test))
@@ -170,14 +170,14 @@ import Testing
         try CoordinatedWorld(seed: 3).run { test in
             let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
             let mark = RepairMark(
-                place: RepairPlace(table: ReplicaWorld.table, tokens: Token(1)...Token(2)), watermarkSeconds: 1,
+                place: RepairScope(table: ReplicaWorld.table, tokens: Token(1)...Token(2)), watermarkSeconds: 1,
                 cutSeconds: 2, owners: test.members.map(\.id))
             let answer: [UInt8] = try await LoopWork("mark", on: node.host.loops[0], of: node.host) {
                 try await node.messages.request(.repairMark, mark.encoded(), to: other.id, timeout: .seconds(5))
             }.value()
             #expect(answer == [2])
             #expect(
-                other.watermarks.watermark(table: ReplicaWorld.table, tokens: mark.place.tokens) == TokenSeconds.never)
+                other.watermarks.watermark(table: ReplicaWorld.table, tokens: mark.place.tokens) == TokenTimeMap.never)
         }
     }
 
@@ -219,7 +219,7 @@ import Testing
             #expect(held() == [true, true, true])
             let report: RepairReport = try await node.repair()
             #expect(report.unverifiedRangeCount == report.rangeCount)
-            #expect(test.nodes.allSatisfy { $0.map(RepairSafetyTests.watermark) == TokenSeconds.never })
+            #expect(test.nodes.allSatisfy { $0.map(RepairSafetyTests.watermark) == TokenTimeMap.never })
             try await LoopWork<Void, any Error>("end", on: node.host.loops[0], of: node.host) { await hold.end() }
                 .value()
             #expect(held() == [false, false, false])
@@ -232,13 +232,13 @@ import Testing
             let node: CoordinatedNode = try #require(test.nodes[0])
             let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
             let target: RepairTarget = try #require(try node.plan(RepairOptions(keyspace: "ks"), [table]).targets.first)
-            let cuts = RepairCuts()
+            let cuts = RepairFlushTimes()
             let results: [Int64?] = try await LoopWork<[Int64?], any Error>(
                 "repair", on: node.host.loops[0], of: node.host
             ) {
                 func repair() async throws -> Int64? {
                     try await RepairSession(
-                        target, RepairManner(), local: node.id, messenger: node.messages, host: node.host,
+                        target, RepairStrategy(), local: node.id, messenger: node.messages, host: node.host,
                         loop: node.host.loops[0], cuts: cuts
                     ).run()
                 }

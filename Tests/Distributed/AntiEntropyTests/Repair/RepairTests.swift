@@ -32,7 +32,7 @@ import Testing
     }
 
     private static func areEqual(_ test: CoordinatedWorld, _ table: UUID = ReplicaWorld.table) async throws -> Bool {
-        var pages: [UnitPage] = []
+        var pages: [RowHashPage] = []
         for node in test.nodes.compactMap(\.self) { pages.append(try await node.units(table)) }
         return pages.allSatisfy { $0 == pages[0] }
     }
@@ -84,7 +84,7 @@ import Testing
                 let after = try await RepairTests.areEqual(test)
                 let again = try await node.repair()
                 // What all have is what one would have that had seen everything.
-                let state: UnitPage = try await node.units()
+                let state: RowHashPage = try await node.units()
                 for bytes in everything { try await node.put(bytes) }
                 return (before, report, after, again, try await node.units() == state)
             }
@@ -190,7 +190,7 @@ import Testing
         #expect(failed.failures.first?.contains(ReplicaWorld.id(2).description) == true)
         #expect(forced.state == .completed)
         #expect(values == ["x", "x"])
-        #expect(watermarks == TokenSeconds.never)
+        #expect(watermarks == TokenTimeMap.never)
     }
 
     @Test func aReplicaThatDiesOnTheWayFailsTheRestAndKeepsWhatWasRepaired() throws {
@@ -275,7 +275,7 @@ import Testing
             }
             return (found, before)
         }
-        let delay: Int64 = TombstonePurge.standardPropagationDelaySeconds
+        let delay: Int64 = TombstonePurge.defaultPropagationDelaySeconds
         #expect(watermarks.allSatisfy { $0 >= before - delay && $0 <= before - delay + 60 })
     }
 
@@ -307,15 +307,15 @@ import Testing
         }
         #expect(areEqual)
         #expect(reports.map(\.state) == [.completed, .completed])
-        #expect(watermarks.prefix(3).allSatisfy { $0 == TokenSeconds.never })
-        #expect(watermarks.suffix(3).allSatisfy { $0 > TokenSeconds.never })
+        #expect(watermarks.prefix(3).allSatisfy { $0 == TokenTimeMap.never })
+        #expect(watermarks.suffix(3).allSatisfy { $0 > TokenTimeMap.never })
     }
 
     @Test func oneReplicaAtATimeComesToTheSame() throws {
         let areEqual: Bool = try CoordinatedWorld(seed: 10).run { test in
             var random = SeededGenerator(seed: 10)
             _ = try await RepairTests.scatter(test, &random)
-            for parallelism in [RepairManner.Parallelism.sequential, .datacenterParallel] {
+            for parallelism in [RepairStrategy.Parallelism.sequential, .datacenterParallel] {
                 var options = RepairOptions(keyspace: "ks")
                 options.parallelism = parallelism
                 options.jobCount = 3

@@ -74,19 +74,19 @@ import Testing
 
     private static func hash(_ number: UInt64) -> UnitHash { UnitHash(low: number, high: 0) }
 
-    private static func partition(_ token: Int64, head: UInt64? = nil, _ rows: [(UInt8, UInt64)]) -> UnitPage.Partition
+    private static func partition(_ token: Int64, head: UInt64? = nil, _ rows: [(UInt8, UInt64)]) -> RowHashPage.Partition
     {
-        var partition = UnitPage.Partition(token: Token(token), key: [1], head: head.map { hash($0) })
-        partition.rows = rows.map { UnitPage.Row(clustering: [$0.0], hash: hash($0.1)) }
+        var partition = RowHashPage.Partition(token: Token(token), key: [1], head: head.map { hash($0) })
+        partition.rows = rows.map { RowHashPage.Row(clustering: [$0.0], hash: hash($0.1)) }
         return partition
     }
 
     @Test func unitsThatDifferAreFoundWhicheverReplicaHasThem() {
-        let comparison = UnitComparison([
-            UnitPage(partitions: [
+        let comparison = RowComparison([
+            RowHashPage(partitions: [
                 RepairValueTests.partition(1, head: 5, [(1, 1), (2, 2)]), RepairValueTests.partition(3, [(1, 1)]),
             ]),
-            UnitPage(partitions: [
+            RowHashPage(partitions: [
                 RepairValueTests.partition(1, [(2, 2), (3, 3)]), RepairValueTests.partition(2, head: 1, []),
                 RepairValueTests.partition(3, [(1, 9)]),
             ]),
@@ -100,11 +100,11 @@ import Testing
     }
 
     @Test func nothingIsSaidOfWhatAPageDoesNotReach() {
-        let comparison = UnitComparison([
-            UnitPage(
+        let comparison = RowComparison([
+            RowHashPage(
                 covered: ReadMark(token: Token(1), key: [1], clustering: [2]),
                 partitions: [RepairValueTests.partition(1, [(1, 1), (2, 2)])]),
-            UnitPage(partitions: [
+            RowHashPage(partitions: [
                 RepairValueTests.partition(1, [(1, 1), (2, 7), (3, 3)]), RepairValueTests.partition(2, [(1, 1)]),
             ]),
         ])
@@ -113,31 +113,31 @@ import Testing
     }
 
     @Test func noPagesAndEmptyPagesHaveNoDifferences() {
-        #expect(UnitComparison([]).differences.isEmpty)
-        #expect(UnitComparison([UnitPage(), UnitPage()]).comparedCount == 0)
+        #expect(RowComparison([]).differences.isEmpty)
+        #expect(RowComparison([RowHashPage(), RowHashPage()]).comparedCount == 0)
     }
 
     @Test func aPageOfHashesSurvivesItsEncodingAndRefusesDamage() throws {
-        let page = UnitPage(
+        let page = RowHashPage(
             covered: ReadMark(token: Token(9), key: [1, 2], clustering: nil),
             partitions: [RepairValueTests.partition(1, head: 5, [(1, 1), (2, 2)]), RepairValueTests.partition(3, [])])
         var writer = ByteWriter()
         page.write(to: &writer)
         let bytes: [UInt8] = writer.array()
-        #expect(try UnitPage(decoding: bytes.span.bytes) == page)
+        #expect(try RowHashPage(decoding: bytes.span.bytes) == page)
         for length in 0..<bytes.count {
             let short = Array(bytes.prefix(length))
-            do { _ = try UnitPage(decoding: short.span.bytes) } catch { continue }
+            do { _ = try RowHashPage(decoding: short.span.bytes) } catch { continue }
             // What is cut between two partitions is a shorter page.
             #expect(length >= 13)
         }
     }
 
     @Test func entriesGatherRowsOfOnePartitionUpToALimit() {
-        let differences: [UnitDifference] = (0..<20).map { row in
-            UnitDifference(token: Token(1), key: [1], clustering: row == 0 ? nil : [UInt8(row)], hashes: [nil, nil])
+        let differences: [RowDifference] = (0..<20).map { row in
+            RowDifference(token: Token(1), key: [1], clustering: row == 0 ? nil : [UInt8(row)], hashes: [nil, nil])
         }
-        let entries: [UnitEntry] = UnitEntry.entries(of: differences)
+        let entries: [RowFetchEntry] = RowFetchEntry.entries(of: differences)
         #expect(entries.map(\.rows.count) == [16, 3])
         #expect(entries.map(\.hasHead) == [true, false])
     }
@@ -146,8 +146,8 @@ import Testing
 
     @Test(arguments: 0..<20 as Range<UInt64>) func secondsOfTokensAreWhatWasSetLast(_ seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
-        var seconds = TokenSeconds()
-        var model = [Int64](repeating: TokenSeconds.never, count: 64)
+        var seconds = TokenTimeMap()
+        var model = [Int64](repeating: TokenTimeMap.never, count: 64)
         func token(_ index: Int) -> Token { Token(ordinal: UInt64(index) << 58) }
         for _ in 0..<40 {
             let low = Int(random.next() % 64)
@@ -172,7 +172,7 @@ import Testing
     }
 
     @Test func aMarkSurvivesItsEncoding() throws {
-        let place = RepairPlace(table: UUID(high: 1, low: 2), tokens: Token(-5)...Token(9))
+        let place = RepairScope(table: UUID(high: 1, low: 2), tokens: Token(-5)...Token(9))
         for isFinal in [true, false] {
             let mark = RepairMark(
                 place: place, watermarkSeconds: 6_400, cutSeconds: 10_000,
@@ -205,13 +205,13 @@ import Testing
     // MARK: What other nodes say
 
     @Test func aMarkOfAClockThatIsAheadVouchesForNothingLater() {
-        let place = RepairPlace(table: UUID(high: 1, low: 2), tokens: .minimum ... .maximum)
+        let place = RepairScope(table: UUID(high: 1, low: 2), tokens: .minimum ... .maximum)
         let right = RepairMark(place: place, watermarkSeconds: 6_400, cutSeconds: 10_000)
         #expect(right.bounded(nowSeconds: 10_000) == right)
         let ahead = RepairMark(place: place, watermarkSeconds: 96_400, cutSeconds: 100_000)
         #expect(ahead.bounded(nowSeconds: 10_000) == right)
         let absurd = RepairMark(place: place, watermarkSeconds: .min, cutSeconds: .max)
-        #expect(absurd.bounded(nowSeconds: -5).watermarkSeconds == TokenSeconds.never)
+        #expect(absurd.bounded(nowSeconds: -5).watermarkSeconds == TokenTimeMap.never)
         #expect(absurd.bounded(nowSeconds: -5).cutSeconds == -5)
         #expect(TombstonePurge(mode: .repair, graceSeconds: 1).cut(ofWatermark: .max) == .max)
     }
@@ -229,13 +229,13 @@ import Testing
     @Test func aRequestForMoreRowsThanAnEntryHasIsRefused() throws {
         func bytes(_ rowCount: Int) -> [UInt8] {
             let rows: [[UInt8]] = (0..<rowCount).map { [UInt8($0)] }
-            let entry = UnitEntry(token: Token(7), key: [1], hasHead: false, rows: rows)
+            let entry = RowFetchEntry(token: Token(7), key: [1], hasHead: false, rows: rows)
             return FetchRequest(table: UUID(high: 1, low: 2), entries: [entry]).encoded()
         }
-        let allowed: [UInt8] = bytes(UnitEntry.rowLimit)
+        let allowed: [UInt8] = bytes(RowFetchEntry.rowLimit)
         let decoded = try FetchRequest(decoding: allowed.span.bytes)
-        #expect(decoded.entries.first?.rows.count == UnitEntry.rowLimit)
-        let refused: [UInt8] = bytes(UnitEntry.rowLimit + 1)
+        #expect(decoded.entries.first?.rows.count == RowFetchEntry.rowLimit)
+        let refused: [UInt8] = bytes(RowFetchEntry.rowLimit + 1)
         #expect(throws: DecodingError.self) { _ = try FetchRequest(decoding: refused.span.bytes) }
     }
 }

@@ -37,9 +37,9 @@ extension CoordinatedNode {
     }
 
     /// The hashes of all that this node has of a table, in order.
-    func units(_ table: UUID = ReplicaWorld.table) async throws -> UnitPage {
+    func units(_ table: UUID = ReplicaWorld.table) async throws -> RowHashPage {
         let frame = HashFrame(nowSeconds: host.time.wallSeconds, purgeSeconds: HashFrame.hashesAll)
-        let writer = UnitPageWriter(frame, after: nil, byteLimit: .max)
+        let writer = RowHashPageWriter(frame, after: nil, byteLimit: .max)
         for index in replica.shards.indices {
             try await replica.run(on: index) { shard in
                 guard let store = shard.store.table(table) else { return }

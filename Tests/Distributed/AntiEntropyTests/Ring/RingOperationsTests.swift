@@ -19,10 +19,10 @@ import Testing
     }
 
     private func expect(
-        _ end: RingChangeEnd, of change: @Sendable () async throws -> RingChangeEnd,
+        _ end: RingChangeOutcome, of change: @Sendable () async throws -> RingChangeOutcome,
         sourceLocation: SourceLocation = #_sourceLocation
     ) async throws {
-        let found: RingChangeEnd = try await change()
+        let found: RingChangeOutcome = try await change()
         #expect(found == end, sourceLocation: sourceLocation)
     }
 
@@ -200,7 +200,7 @@ import Testing
             let (node, other) = (try world.live(2), try world.live(0))
             node.leave.words = "hints"
             let id: UUID = try await node.operations.decommission(isForced: false)
-            let end = LoopWork<RingChangeEnd, any Error>("wait", on: node.host.loops[0], of: node.host) {
+            let end = LoopWork<RingChangeOutcome, any Error>("wait", on: node.host.loops[0], of: node.host) {
                 try await node.operations.end(of: id)
             }
             while !node.leave.hasBegun { await world.pause(50) }
@@ -244,8 +244,8 @@ import Testing
     /// Alone, because a deliberate bug is the whole process's.
     @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil))
     func everyPlantedBugOfHandoversIsFound() throws {
-        Plant.active = .handOverEarly
-        defer { Plant.active = nil }
+        InjectedBug.active = .handOverEarly
+        defer { InjectedBug.active = nil }
         var lostCount = 0
         for seed in UInt64(1)...4 {
             lostCount += try run(seed: seed, machines: 4, start: 3) { world in

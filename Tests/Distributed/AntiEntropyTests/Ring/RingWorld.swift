@@ -236,7 +236,7 @@ final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unc
         var options = RingOperations.Settings()
         options.handOverInterval = .milliseconds(400)
         options.cleanupDelay = .seconds(5)
-        options.arrivalPatience = .seconds(8)
+        options.pendingWritesTimeout = .seconds(8)
         self.operations = RingOperations(
             RingOperations.Parts(
                 host: host, local: id, log: log, messenger: messages, liveness: liveness, keeper: self,
@@ -308,7 +308,7 @@ final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unc
     }
 
     /// Joins as a node does that comes to data.
-    func bootstrap(replacing replaced: NodeID? = nil) async throws -> RingChangeEnd {
+    func bootstrap(replacing replaced: NodeID? = nil) async throws -> RingChangeOutcome {
         let entry: Member = self.entry
         let id: UUID = try await operations.join(entry, replacing: replaced, within: .seconds(60)) { before in
             if let replaced { return before.member(replaced)?.tokens ?? [] }

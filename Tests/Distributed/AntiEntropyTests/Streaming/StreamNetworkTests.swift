@@ -33,7 +33,7 @@ import Testing
     @Test(arguments: 0..<8)
     func aSourceThatStartsAgainGoesOn(seed: UInt64) throws {
         let test = ConnectedWorld(seed: seed, loops: [2, 3])
-        test.settings.wholeByteCount = seed % 2 == 0 ? 0 : .max
+        test.settings.entireSSTableByteCount = seed % 2 == 0 ? 0 : .max
         try test.world.run(timeLimit: .seconds(3_600)) {
             try await test.start(0)
             try await test.start(1)
@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: 0..<8)
     func aReceiverThatLosesPowerFetchesAgain(seed: UInt64) throws {
         let test = ConnectedWorld(seed: 50 + seed, loops: [2, 2])
-        test.settings.wholeByteCount = seed % 2 == 0 ? 0 : .max
+        test.settings.entireSSTableByteCount = seed % 2 == 0 ? 0 : .max
         try test.world.run(timeLimit: .seconds(3_600)) {
             try await test.start(0)
             try await test.start(1)

@@ -35,9 +35,9 @@ final class StreamWorld: @unchecked Sendable {
         settings.bytesPerSecond = 0
         settings.interDatacenterBytesPerSecond = 0
         settings.requestTimeout = .seconds(1)
-        settings.patience = .seconds(20)
+        settings.retryTimeout = .seconds(20)
         settings.chunkByteCount = 2_000
-        settings.wholeByteCount = .max
+        settings.entireSSTableByteCount = .max
     }
 
     static func id(_ index: Int) -> NodeID { NodeID(UUID(high: 7, low: UInt64(index + 1))) }

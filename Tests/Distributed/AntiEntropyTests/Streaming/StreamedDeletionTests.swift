@@ -29,10 +29,10 @@ import Testing
     /// The source compacts and restarts after the n-th request, when some files or rows have arrived and others have not.
     @Test(arguments: 1..<14) func aResumedStreamDoesNotBringBackPurgedRows(_ requestCount: Int) throws {
         let test = StreamWorld(seed: UInt64(requestCount))
-        test.settings.wholeByteCount = 1
+        test.settings.entireSSTableByteCount = 1
         try test.run(shards: [1, 1 + requestCount % 2]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
-            try await source.engine.setCompactedByItself(false, tables: [StreamWorld.table])
+            try await source.engine.setAutoCompactionEnabled(false, tables: [StreamWorld.table])
             for number in 0..<10 { try await source.write(number) }
             try await source.engine.flush()
             for number in 0..<10 { try await StreamedDeletionTests.delete(number, on: source) }
@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: [1, 1_000], [false, true])
     func streamedSSTablesKeepTheirDeletionSummaries(wholeByteCount: Int, isOlderSource: Bool) throws {
         let test = StreamWorld(seed: 30)
-        test.settings.wholeByteCount = wholeByteCount
+        test.settings.entireSSTableByteCount = wholeByteCount
         try test.run(shards: [1, 1]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
             try await source.write(0)
@@ -147,7 +147,7 @@ import Testing
 
     @Test func aSourceReportsTheFailedCheckOfARejectedSSTable() throws {
         let world = StreamWorld(seed: 24)
-        world.settings.wholeByteCount = 1
+        world.settings.entireSSTableByteCount = 1
         try world.run(shards: [1, 1]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
             for number in 0..<50 { try await source.write(number, rows: 0..<30) }
@@ -231,7 +231,7 @@ import Testing
             } else {
                 try await node.engine.truncate(id: StreamWorld.table)
             }
-            #expect(try await work.value() == (isDropped ? .gone : .truncated))
+            #expect(try await work.value() == (isDropped ? .dropped : .truncated))
             #expect(try await node.rows().isEmpty)
         }
     }

@@ -38,7 +38,7 @@ import Testing
     func everythingArrivesWhateverIsLost(seed: UInt64) throws {
         let test = StreamWorld(seed: seed)
         test.lossRate = seed % 3 == 0 ? 0 : 15
-        test.settings.wholeByteCount = seed % 2 == 0 ? 0 : .max
+        test.settings.entireSSTableByteCount = seed % 2 == 0 ? 0 : .max
         let shards: [Int] = [1 + Int(seed % 3), 1 + Int(seed % 4)]
         let forgetful: Bool = seed % 4 == 1 || seed % 4 == 2
         try test.run(shards: shards) { test in
@@ -269,7 +269,7 @@ import Testing
     func aTruncationDuringAStreamIsNotUndone(seed: UInt64) throws {
         let test = StreamWorld(seed: 200 + seed)
         test.lossRate = seed % 2 == 0 ? 0 : 30
-        test.settings.wholeByteCount = seed % 3 == 0 ? 0 : .max
+        test.settings.entireSSTableByteCount = seed % 3 == 0 ? 0 : .max
         try test.run(shards: [2, 2]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
             try await StreamingTests.fill(source, 0..<100, &test.generator)

@@ -100,7 +100,7 @@ import Testing
         }
         try world.world.run(for: .seconds(20))
         #expect(world.replicas.numbers(world.a) == [1])
-        #expect(try world.run { await delivery.currentCounters() }.ofDroppedTables == 1)
+        #expect(try world.run { await delivery.currentCounters() }.droppedTableHints == 1)
     }
 
     @Test func deliveryIsPausedAndResumed() throws {
@@ -110,7 +110,7 @@ import Testing
         try world.run { await delivery.pause() }
         try world.append(store, 1, for: world.a)
         try world.world.run(for: .seconds(60))
-        #expect(try world.run { await delivery.pauses() })
+        #expect(try world.run { await delivery.isDeliveryPaused() })
         #expect(world.replicas.requestCount == 0)
         try world.run { await delivery.resume() }
         try world.world.run(for: .seconds(1))
@@ -215,7 +215,7 @@ import Testing
         HintReceiver.register(on: messenger, local: local) { _, _ in Issue.record("nothing is applied") }
         let batch = HintBatch(target: sender, hints: [hint(1)])
         for (body, code) in [
-            (batch.bytes, HintReceiver.refusesWrongTarget), ([9], HintReceiver.refusesMalformed),
+            (batch.bytes, HintReceiver.wrongTargetCode), ([9], HintReceiver.malformedCode),
         ] {
             do {
                 _ = try await messenger.answer(IncomingMessage(verb: .hint, sender: sender, body: body))

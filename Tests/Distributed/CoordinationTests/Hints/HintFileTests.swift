@@ -43,7 +43,7 @@ import Testing
             let expected = [0, 1, 3, 4]
             #expect(world.replicas.numbers(world.a) == expected, "offset \(offset)")
             #expect(world.problems.count == 1, "offset \(offset)")
-            if case .damaged(_, let count)? = world.problems.first { #expect(count == 1) } else { Issue.record() }
+            if case .corrupt(_, let count)? = world.problems.first { #expect(count == 1) } else { Issue.record() }
         }
     }
 
@@ -216,7 +216,7 @@ import Testing
         try world.replace(name, bytes)
         try world.deliverEverything()
         #expect(world.replicas.numbers(world.a) == [0, 1])
-        #expect(world.problems == [.damaged(path: "\(HintWorld.directory)/\(name)", recordCount: 1)])
+        #expect(world.problems == [.corrupt(path: "\(HintWorld.directory)/\(name)", recordCount: 1)])
     }
 
     @Test func aFailedSyncOfAParentDirectoryIsAnError() throws {

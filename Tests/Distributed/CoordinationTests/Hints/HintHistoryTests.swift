@@ -69,7 +69,7 @@ import Testing
                     try world.appendDurably(store, number, for: target)
                     promised[target, default: []].insert(number)
                 }
-            } catch is HintRefusal {
+            } catch is HintRejection {
                 // The disk failed, and whoever asked was told.
             }
         }

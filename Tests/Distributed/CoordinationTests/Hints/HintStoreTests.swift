@@ -35,13 +35,13 @@ import Testing
         let members: [Member] = [world.a, world.local].map(HintWorld.member)
         for isKilled in [true, false] {
             let store = try world.open()
-            #expect(!store.mayHaveLost)
+            #expect(!store.mayHaveLostHints)
             try world.run { await store.setMembers(members) { _ in true } }
             try world.append(store, 1, for: world.a)
             if isKilled { world.machine.crash() } else { try world.close(store) }
             world.restart()
             let next = try world.open()
-            #expect(next.mayHaveLost == isKilled)
+            #expect(next.mayHaveLostHints == isKilled)
             try world.run { await next.setMembers(members) { _ in true } }
             try world.close(next)
         }
@@ -73,7 +73,7 @@ import Testing
             // Nothing is flushed before this returns.
             for number in 0..<1_000 {
                 let mutation = HintWorld.mutation(number)
-                do throws(HintRefusal) {
+                do throws(HintRejection) {
                     try store.append(for: a, created: now, grace: 10, mutation: mutation.span.bytes, on: 0)
                 } catch {
                     #expect(error == .overloaded)
@@ -96,7 +96,7 @@ import Testing
         let store = try world.open()
         let (a, now) = (world.a, world.now)
         let tooLarge = [UInt8](repeating: 0, count: Hint.maximumMutationByteCount + 1)
-        #expect(throws: HintRefusal.tooLarge) {
+        #expect(throws: HintRejection.tooLarge) {
             try world.run { try store.append(for: a, created: now, grace: 1, mutation: tooLarge.span.bytes, on: 0) }
         }
     }
@@ -112,7 +112,7 @@ import Testing
                 taken += 1
             }
         } catch {
-            #expect(error as? HintRefusal == .targetFull)
+            #expect(error as? HintRejection == .targetFull)
         }
         #expect(taken > 3 && taken < 20)
         try world.append(store, 0, for: world.b)
@@ -133,12 +133,12 @@ import Testing
         try world.world.run(for: .seconds(50))
         try world.append(store, 2, for: world.a)
         try world.world.run(for: .seconds(11))
-        #expect(throws: HintRefusal.windowPassed) { try world.append(store, 3, for: world.a) }
+        #expect(throws: HintRejection.windowPassed) { try world.append(store, 3, for: world.a) }
         try world.append(store, 1, for: world.b)
         try world.close(store)
         world.restart()
         let later = try world.open()
-        #expect(throws: HintRefusal.windowPassed) { try world.append(later, 4, for: world.a) }
+        #expect(throws: HintRejection.windowPassed) { try world.append(later, 4, for: world.a) }
         try world.run { later.note(b, isUp: false) }
         try world.append(later, 2, for: world.b)
         // Back and down again is another outage.
@@ -149,7 +149,7 @@ import Testing
         try world.append(later, 5, for: world.a)
         later.setWindow(.zero)
         try world.world.run(for: .seconds(1))
-        #expect(throws: HintRefusal.windowPassed) { try world.append(later, 6, for: world.a) }
+        #expect(throws: HintRejection.windowPassed) { try world.append(later, 6, for: world.a) }
     }
 
     @Test func hintsCanBeSwitchedOffForAllAndForADatacenter() throws {
@@ -166,12 +166,12 @@ import Testing
             await store.setEnabled(false, datacenter: "dc2")
         }
         try world.append(store, 1, for: world.a)
-        #expect(throws: HintRefusal.disabled) { try world.append(store, 1, for: world.b) }
-        let switches = try world.run { await store.switches() }
+        #expect(throws: HintRejection.disabled) { try world.append(store, 1, for: world.b) }
+        let switches = try world.run { await store.handoffStatus() }
         #expect(switches.isEnabled)
         #expect(switches.disabledDatacenters == ["dc2"])
         try world.run { await store.setEnabled(false) }
-        #expect(throws: HintRefusal.disabled) { try world.append(store, 1, for: world.a) }
+        #expect(throws: HintRejection.disabled) { try world.append(store, 1, for: world.a) }
         try world.run {
             await store.setEnabled(true)
             await store.setEnabled(true, datacenter: "dc2")
@@ -248,8 +248,8 @@ import Testing
         let store = try world.open()
         try world.close(store)
         try world.close(store)
-        #expect(throws: HintRefusal.closed) { try world.append(store, 1, for: world.a) }
-        #expect(throws: HintRefusal.closed) { try world.appendDurably(store, 1, for: world.a) }
+        #expect(throws: HintRejection.closed) { try world.append(store, 1, for: world.a) }
+        #expect(throws: HintRejection.closed) { try world.appendDurably(store, 1, for: world.a) }
     }
 
     @Test func aFailingDiskIsReportedToWhoWaits() throws {
@@ -257,7 +257,7 @@ import Testing
         let store = try world.open()
         try world.appendDurably(store, 1, for: world.a)
         world.machine.disk.faults.failureProbability = 1
-        #expect(throws: HintRefusal.self) { try world.appendDurably(store, 2, for: world.a) }
+        #expect(throws: HintRejection.self) { try world.appendDurably(store, 2, for: world.a) }
         world.machine.disk.faults.failureProbability = 0
         try world.appendDurably(store, 3, for: world.a)
         try world.close(store)

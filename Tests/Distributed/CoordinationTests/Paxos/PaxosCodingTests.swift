@@ -67,14 +67,14 @@ import Testing
             .promised(accepted: PaxosCodingTests.proposal, committed: nil),
         ]
         for promise in promises {
-            let answer = PrepareAnswer(promise: promise, page: nil)
+            let answer = PrepareResponse(promise: promise, page: nil)
             let written = PaxosCodingTests.bytes { answer.write(to: &$0) }
-            let decoded = try PrepareAnswer(decoding: written.span.bytes)
+            let decoded = try PrepareResponse(decoding: written.span.bytes)
             #expect(decoded == answer)
         }
-        let full = PrepareAnswer(promise: promises[1], page: PaxosCodingTests.page)
+        let full = PrepareResponse(promise: promises[1], page: PaxosCodingTests.page)
         let fullBytes = PaxosCodingTests.bytes { full.write(to: &$0) }
-        let decodedFull = try PrepareAnswer(decoding: fullBytes.span.bytes)
+        let decodedFull = try PrepareResponse(decoding: fullBytes.span.bytes)
         #expect(decodedFull == full)
         for decision in [nil, PaxosCodingTests.proposal] {
             let propose = PaxosPropose(
@@ -85,8 +85,8 @@ import Testing
             #expect(decoded == propose)
         }
         for other in [nil, PaxosCodingTests.ballot(2)] {
-            let written = PaxosCodingTests.bytes { ProposeAnswer.write(refusedBy: other, to: &$0) }
-            let decoded = try ProposeAnswer.decode(written.span.bytes)
+            let written = PaxosCodingTests.bytes { ProposeResponse.write(refusedBy: other, to: &$0) }
+            let decoded = try ProposeResponse.decode(written.span.bytes)
             #expect(decoded == other)
         }
     }
@@ -117,7 +117,7 @@ import Testing
                 ).write(to: &$0)
             },
             PaxosCodingTests.bytes {
-                PrepareAnswer(
+                PrepareResponse(
                     promise: .promised(accepted: PaxosCodingTests.proposal, committed: PaxosCodingTests.proposal),
                     page: PaxosCodingTests.page
                 ).write(to: &$0)
@@ -129,7 +129,7 @@ import Testing
                 if !damaged.isEmpty { damaged[random.below(damaged.count)] ^= UInt8(1 + random.below(255)) }
                 _ = try? PaxosPropose(decoding: damaged.span.bytes)
                 _ = try? PaxosPrepare(decoding: damaged.span.bytes)
-                _ = try? PrepareAnswer(decoding: damaged.span.bytes)
+                _ = try? PrepareResponse(decoding: damaged.span.bytes)
                 _ = try? PaxosCommitMessage(decoding: damaged.span.bytes)
             }
         }

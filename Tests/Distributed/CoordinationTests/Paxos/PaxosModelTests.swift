@@ -74,14 +74,14 @@ private final class PaxosModel {
     private var history = CasHistory()
     private var time: UInt64 = 0
     private let acceptor: PaxosAcceptor
-    private let rule: AnswerRule
+    private let rule: ConsistencyRequirement
 
     init(seed: UInt64, replicas count: Int = 3, acceptor: PaxosAcceptor = PaxosAcceptor()) {
         self.random = SeededGenerator(seed: seed)
         self.replicas = Array(repeating: Replica(), count: count)
         self.proposers = Array(repeating: Proposer(), count: 4)
         self.acceptor = acceptor
-        self.rule = AnswerRule([AnswerRule.Group(members: 1 << UInt64(count) - 1, needed: count / 2 + 1)])
+        self.rule = ConsistencyRequirement([ConsistencyRequirement.Group(members: 1 << UInt64(count) - 1, needed: count / 2 + 1)])
     }
 
     /// Runs for a while, reads at the end when everything arrives, and says what is wrong.
@@ -189,7 +189,7 @@ private final class PaxosModel {
         let index: Int = envelope.proposer
         guard case .preparing(var round, var latest) = proposers[index].phase, round.ballot == ballot else { return }
         let before: UInt64 = round.promised
-        round.answered(envelope.replica, promise, nil)
+        round.recordResponse(envelope.replica, promise, nil)
         if round.promised != before, let seen, seen.origin > latest?.origin ?? .none { latest = seen }
         proposers[index].highest = max(proposers[index].highest, round.highest)
         proposers[index].phase = .preparing(round, seen: latest)
@@ -197,7 +197,7 @@ private final class PaxosModel {
         guard round.isPromised else { return overtaken(index) }
         switch round.step(attempts: proposers[index].attempts) {
         case .applied(let origin): end(index, .applied("\(origin.tie)"))
-        case .lostSight: end(index, .unknown)
+        case .outcomeUnknown: end(index, .unknown)
         case .finish(let value):
             let isOwn: Bool = proposers[index].attempts.contains(value.origin)
             propose(
@@ -236,7 +236,7 @@ private final class PaxosModel {
         guard case .proposing(var round, let proposal, let outcome) = proposers[index].phase,
             proposal.ballot == ballot
         else { return }
-        round.answered(envelope.replica, refusedBy: refusedBy)
+        round.recordResponse(envelope.replica, refusedBy: refusedBy)
         proposers[index].highest = max(proposers[index].highest, round.highest)
         proposers[index].phase = .proposing(round, proposal, outcome: outcome)
         guard round.isOver else { return }

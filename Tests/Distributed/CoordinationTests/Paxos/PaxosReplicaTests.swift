@@ -79,7 +79,7 @@ import Testing
         }
         try PaxosWorld(seed: 1, nodes: 1, acceptor: acceptor).run { test in
             let node = try #require(test.node(0))
-            move.set { node.views[node.shard("a")].take(Topology(members: [], local: ReplicaWorld.id(0))) }
+            move.set { node.views[node.shard("a")].update(Topology(members: [], local: ReplicaWorld.id(0))) }
             _ = await #expect(throws: ReplicaError.storage(.overloaded)) {
                 try await PaxosReplicaTests.run(test) { try await $0.propose(PaxosReplicaTests.propose(1, "x")) }
             }
@@ -120,7 +120,7 @@ import Testing
                     _ = try await times.begin(ReplicaWorld.table, stamp: 1, at: joined)
                     try await times.adopt(truncated, of: ReplicaWorld.table)
                 } else {
-                    try await times.note(ReplicaWorld.table, at: truncated)
+                    try await times.recordLocalTruncation(ReplicaWorld.table, at: truncated)
                 }
                 return times
             }.value()
@@ -206,7 +206,7 @@ import Testing
                 let source = PaxosReplica(shard: replica.shard, table: table)
                 try await source.commit(
                     PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: streamed))
-                node.views[node.shard("a")].take(Topology(members: [], local: ReplicaWorld.id(0)))
+                node.views[node.shard("a")].update(Topology(members: [], local: ReplicaWorld.id(0)))
                 try await replica.commit(PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: late))
                 #expect(
                     try await source.prepare(Self.prepare(3)).promise == .promised(accepted: nil, committed: streamed))

@@ -5,7 +5,7 @@ import Testing
 
 /// What answers come to.
 @Suite struct PaxosRoundTests {
-    private let rule = AnswerRule([AnswerRule.Group(members: 7, needed: 2)])
+    private let rule = ConsistencyRequirement([ConsistencyRequirement.Group(members: 7, needed: 2)])
 
     private func ballot(_ number: Int) -> Ballot { Ballot(microseconds: Int64(number), tie: 0) }
 
@@ -18,7 +18,7 @@ import Testing
     private func round(_ answers: [(PaxosProposal?, PaxosProposal?)]) -> PrepareRound {
         var round = PrepareRound(ballot(9), rule, asked: 7)
         for (index, answer) in answers.enumerated() {
-            round.answered(index, .promised(accepted: answer.0, committed: answer.1), nil)
+            round.recordResponse(index, .promised(accepted: answer.0, committed: answer.1), nil)
         }
         return round
     }
@@ -26,10 +26,10 @@ import Testing
     @Test func aQuorumOfPromisesIsNeeded() {
         var round = PrepareRound(ballot(9), rule, asked: 7)
         #expect(!round.isOver)
-        round.answered(0, .promised(accepted: nil, committed: nil), nil)
-        round.answered(0, .promised(accepted: nil, committed: nil), nil)
+        round.recordResponse(0, .promised(accepted: nil, committed: nil), nil)
+        round.recordResponse(0, .promised(accepted: nil, committed: nil), nil)
         #expect(!round.isOver)
-        round.answered(1, .refused(by: ballot(20), isCourtesy: false), nil)
+        round.recordResponse(1, .refused(by: ballot(20), isCourtesy: false), nil)
         #expect(round.hasRefusal && !round.isOver)
         #expect(round.highest == ballot(20))
         round.failed(2, NodeID(UUID(high: 1, low: 1)), .nodeDown)
@@ -38,15 +38,15 @@ import Testing
 
     @Test func aDecisionThatOnlyAPendingReplicaHasCommittedIsFinishedOnTheOwners() {
         var round = PrepareRound(ballot(9), rule, asked: 7, gaining: 4)
-        round.answered(0, .promised(accepted: value(1), committed: nil), nil)
-        round.answered(2, .promised(accepted: value(2, ancestors: [1, 0]), committed: value(1)), nil)
+        round.recordResponse(0, .promised(accepted: value(1), committed: nil), nil)
+        round.recordResponse(2, .promised(accepted: value(2, ancestors: [1, 0]), committed: value(1)), nil)
         #expect(round.step(attempts: []) == .finish(value(1)))
     }
 
     @Test func whatWasNotAskedDoesNotAnswer() {
         var round = PrepareRound(ballot(9), rule, asked: 3)
-        round.answered(2, .promised(accepted: nil, committed: nil), nil)
-        round.answered(70, .promised(accepted: nil, committed: nil), nil)
+        round.recordResponse(2, .promised(accepted: nil, committed: nil), nil)
+        round.recordResponse(70, .promised(accepted: nil, committed: nil), nil)
         #expect(round.promised == 1 << 6 & round.asked)
         #expect(!round.isOver)
         let damaged: [UInt8] = [1, 200]
@@ -104,7 +104,7 @@ import Testing
         #expect(PaxosProposal?.some(value(8, ancestors: [7, 4])).fate(of: ballot(5)) == .undecided)
         #expect(PaxosProposal?.some(value(8, ancestors: [7, 6])).fate(of: ballot(5)) == .unknown)
         let later: [(PaxosProposal?, PaxosProposal?)] = [(nil, value(8, ancestors: [7, 6])), (nil, nil)]
-        #expect(round(later).step(attempts: [ballot(5)]) == .lostSight)
+        #expect(round(later).step(attempts: [ballot(5)]) == .outcomeUnknown)
         #expect(round(later).step(attempts: [ballot(5), ballot(6)]) == .applied(origin: ballot(6)))
         #expect(
             round([(nil, value(8, origin: 5)), (nil, nil)]).step(attempts: [ballot(5)]) == .applied(origin: ballot(5)))
@@ -122,19 +122,19 @@ import Testing
     @Test func aProposalThatNobodyCanHaveAcceptedIsKnownNotToBe() {
         var round = ProposeRound(rule, asked: 7)
         round.notSent(2)
-        round.answered(0, refusedBy: ballot(12))
+        round.recordResponse(0, refusedBy: ballot(12))
         #expect(round.mayBeAccepted && round.isLost)
-        round.answered(1, refusedBy: ballot(11))
+        round.recordResponse(1, refusedBy: ballot(11))
         #expect(!round.mayBeAccepted && round.highest == ballot(12))
         var silent = ProposeRound(rule, asked: 7)
         silent.failed(0, NodeID(UUID(high: 1, low: 1)), .unknown)
         silent.failed(1, NodeID(UUID(high: 1, low: 2)), .unknown)
         #expect(silent.isLost && silent.mayBeAccepted)
         var chosen = ProposeRound(rule, asked: 7)
-        chosen.answered(0, refusedBy: nil)
-        chosen.answered(0, refusedBy: nil)
+        chosen.recordResponse(0, refusedBy: nil)
+        chosen.recordResponse(0, refusedBy: nil)
         #expect(!chosen.isOver)
-        chosen.answered(2, refusedBy: nil)
+        chosen.recordResponse(2, refusedBy: nil)
         #expect(chosen.isChosen)
     }
 }

@@ -24,16 +24,16 @@ import Testing
         (.localOne, 2, 1), (.localQuorum, 3, 2), (.eachQuorum, 6, 4), (.serial, 6, 4), (.localSerial, 3, 2),
     ]) func writesWaitForOneMoreForEachThatIsPending(level: Consistency, writes: Int, reads: Int) {
         let set: ReplicaSet = Self.set(local: "dc1")
-        #expect(AnswerRule.writes(level, of: set, Self.counts).needed == writes)
-        #expect(AnswerRule.reads(level, of: set, Self.counts).needed == reads)
-        #expect(AnswerRule.reads(level, of: set, Self.counts).members & 0b1100_0000 == 0)
+        #expect(ConsistencyRequirement.writes(level, of: set, Self.counts).needed == writes)
+        #expect(ConsistencyRequirement.reads(level, of: set, Self.counts).needed == reads)
+        #expect(ConsistencyRequirement.reads(level, of: set, Self.counts).members & 0b1100_0000 == 0)
     }
 
     @Test(arguments: [
         (Consistency.one, 1), (.two, 4), (.three, 5), (.quorum, 6), (.all, 8), (.localOne, 1), (.localQuorum, 3),
         (.eachQuorum, 6), (.serial, 6), (.localSerial, 3), (.nodeLocal, 1),
     ]) func readsOfWhatWasHandedOverWaitForThoseThatHadItToo(level: Consistency, needed: Int) {
-        let rule = AnswerRule.reads(level, of: Self.set(local: "dc1", isHandedOver: true), Self.counts)
+        let rule = ConsistencyRequirement.reads(level, of: Self.set(local: "dc1", isHandedOver: true), Self.counts)
         #expect(rule.needed == needed)
         let former: UInt64 = level.isDatacenterLocal ? 0b0100_0000 : 0b1100_0000
         #expect(rule.members & 0b1100_0000 == (needed == 1 ? 0 : former))
@@ -43,12 +43,12 @@ import Testing
         let set = ReplicaSet(
             natural: [ReplicaWorld.id(0)], pending: [ReplicaWorld.id(1)], datacenters: ["dc1", "dc2"],
             localDatacenter: "dc1", transition: .init(strategy: .everywhere, replicas: [ReplicaWorld.id(1)]))
-        let rule: AnswerRule = .writes(.any, of: set, Self.counts)
+        let rule: ConsistencyRequirement = .writes(.any, of: set, Self.counts)
         #expect([0b01, 0b10, 0b11].map(rule.isMet) == [false, false, true])
     }
 
     @Test func aSpareComesFromTheDatacenterThatLacksAnAnswer() {
-        let rule = AnswerRule.reads(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
+        let rule = ConsistencyRequirement.reads(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
         var spare: [Int] = [2, 5]
         let masks: [UInt64] = [0b00_1011, 0b00_1011, 0b01_1011]
         let taken: [Int?] = masks.map { rule.takeSpare(from: &spare, expected: $0) }
@@ -56,7 +56,7 @@ import Testing
     }
 
     @Test func eachQuorumCountsThePendingOnesOfEachDatacenter() {
-        let rule = AnswerRule.writes(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
+        let rule = ConsistencyRequirement.writes(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
         // Two of dc1 and the one that joins there, three natural ones of dc2.
         #expect(rule.isMet(by: 0b0111_1011))
         #expect(!rule.isMet(by: 0b0101_1111))

@@ -68,7 +68,7 @@ import Testing
             var request = PageRequest(
                 table: ReplicaWorld.table, command: command, nowSeconds: node.host.time.wallSeconds, graceStart: 0,
                 rowLimit: rowLimit)
-            request.leavesOutDead = leavesOutDead
+            request.omitsDeadRows = leavesOutDead
             let page: MergedPage = try await node.page(request, "queue", .all, repairs: repairs, trace: trace)
             lines += try live(page.cursor(isReversed: isReversed))
             guard let mark = page.covered, mark.clustering != nil else { return lines }
@@ -155,7 +155,7 @@ import Testing
                     partitions: .one(
                         token: Token(ofKey: DeadRowReadTests.key.span.bytes), key: DeadRowReadTests.key)),
                 nowSeconds: node.host.time.wallSeconds, graceStart: 0, rowLimit: 1, tombstoneLimit: 2_000)
-            request.leavesOutDead = true
+            request.omitsDeadRows = true
             var page: ReadPage = try await node.replica.page(request)
             #expect(page.liveRowCount == 1)
             request.tombstoneLimit = 2

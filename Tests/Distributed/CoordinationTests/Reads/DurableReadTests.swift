@@ -66,7 +66,7 @@ import Testing
             // Once when the log fails and once when it has failed.
             for _ in 0..<2 { await #expect(throws: ReplicaError.self) { _ = try await node.own("a") } }
             #expect(try await node.own("b") == "old")
-            let end: RowReadEnd = try await node.compare("b", .quorum)
+            let end: RowReadOutcome = try await node.compare("b", .quorum)
             #expect(end == .agreed)
             #expect(try await test.nodes[1]?.read("a", .quorum) == "old")
         }
@@ -126,7 +126,7 @@ import Testing
     @Test func whoWaitsForLessIsToldEarlier() {
         final class Told: DurabilityWaiter {
             var tags: [UInt64] = []
-            func writeEnded(_ tag: UInt64, _ end: WriteEnd) { tags.append(tag) }
+            func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) { tags.append(tag) }
         }
         let queue = DurabilityQueue()
         let told = Told()
@@ -144,7 +144,7 @@ import Testing
         final class Persistent: DurabilityWaiter {
             let queue = DurabilityQueue()
             var tags: [UInt64] = []
-            func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+            func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
                 tags.append(tag)
                 if tag < 4 { queue.add(LogPosition(tag + 1), self, tag: tag + 1, ticks: 0) }
             }
@@ -169,7 +169,7 @@ extension ReplicaNode {
     }
 
     /// Reads a row as the hot path does, and returns how that has ended.
-    fileprivate func compare(_ key: String, _ level: Consistency) async throws -> RowReadEnd {
+    fileprivate func compare(_ key: String, _ level: Consistency) async throws -> RowReadOutcome {
         let index: Int = shard(key)
         let bytes = Array(key.utf8)
         return try await replica.run(on: index) { [self] shard in
@@ -179,7 +179,7 @@ extension ReplicaNode {
             let none: [UInt8] = []
             var scratch = ByteWriter()
             var found: UnsafeRawBufferPointer?
-            let answer: RowAnswer = try table.readRow(
+            let answer: SingleRowResult = try table.readRow(
                 token: token, key: bytes.span.bytes, clustering: none.span.bytes, columns: nil, scratch: &scratch)
             if case .row(let row) = answer { found = row }
             let read: RowRead = try #require(rowReads[index].take())
@@ -201,16 +201,16 @@ extension ReplicaNode {
 
 /// Lets a test wait for a row.
 private final class AwaitedRow: RowReadObserver, @unchecked Sendable {
-    private var outcome: RowReadEnd?
-    private var waiting: UnsafeContinuation<RowReadEnd, Never>?
+    private var outcome: RowReadOutcome?
+    private var waiting: UnsafeContinuation<RowReadOutcome, Never>?
 
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         outcome = end
         waiting?.resume(returning: end)
         waiting = nil
     }
 
-    func wait() async -> RowReadEnd {
+    func wait() async -> RowReadOutcome {
         if let outcome { return outcome }
         return await withUnsafeContinuation { waiting = $0 }
     }

@@ -60,7 +60,7 @@ import Testing
         var request = PageRequest(
             table: PageTests.table, command: ReadCommand(partitions: .all), nowSeconds: 100, graceStart: .min,
             rowLimit: 1_000, byteLimit: 1 + random.below(800))
-        request.leavesOutDead = random.oneIn(2)
+        request.omitsDeadRows = random.oneIn(2)
         var pages: [ReadPage] = []
         for isDigest in [false, true] {
             request.isDigest = isDigest
@@ -87,7 +87,7 @@ import Testing
         var request = PageRequest(
             table: PageTests.table, command: command, nowSeconds: 100, graceStart: 0, rowLimit: 60 + random.below(200),
             byteLimit: 2_000 + random.below(6_000))
-        request.leavesOutDead = seed % 4 < 2
+        request.omitsDeadRows = seed % 4 < 2
         let writers: [PageWriter] = try [1, 2].map { count in
             let writer = PageWriter(request)
             let cursor = ReadCursor(
@@ -114,7 +114,7 @@ import Testing
         var request = PageRequest(
             table: PageTests.table, command: ReadCommand(partitions: .all), nowSeconds: 100, graceStart: 0,
             rowLimit: 40 + random.below(100), byteLimit: 3_000 + random.below(8_000), isDigest: seed % 3 == 0)
-        request.leavesOutDead = seed % 2 == 0
+        request.omitsDeadRows = seed % 2 == 0
         let writers: [PageWriter] = try [1, 2].map { count in
             let writer = PageWriter(request)
             let cursor = ReadCursor(

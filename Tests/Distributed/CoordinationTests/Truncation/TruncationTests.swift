@@ -94,7 +94,7 @@ import Testing
             await test.pause(.seconds(60))
             #expect(try await TruncationTests.values(test, "a") == [nil, nil, nil])
             #expect(try await TruncationTests.values(test, "b") == ["y", "y", "y"])
-            #expect(await node.delivery.currentCounters().ofTruncatedTables == 1)
+            #expect(await node.delivery.currentCounters().truncatedTableHints == 1)
         }
     }
 

@@ -243,7 +243,7 @@ final class CoordinatedNode: @unchecked Sendable {
                 return RepairPlan.owners(of: tokens, in: placement)
             }
         ).register(on: messages)
-        let succession = HintSuccession(store: hints, missed: missed, node: replica) { topology.member($0) != nil }
+        let succession = HintTransfer(store: hints, missed: missed, node: replica) { topology.member($0) != nil }
         HintReceiver.register(on: messages, local: id, succession: succession) { _, hint in
             try await replica.apply(hint)
         }
@@ -289,7 +289,7 @@ final class CoordinatedNode: @unchecked Sendable {
         let topology = Topology(members: members, changes: changes, local: id)
         messages.setMembers(members)
         await hints.setMembers(members) { [liveness] in liveness.isAlive($0) }
-        for index in views.indices { try await replica.run(on: index) { [views] _ in views[index].take(topology) } }
+        for index in views.indices { try await replica.run(on: index) { [views] _ in views[index].update(topology) } }
     }
 
     func token(_ key: String) -> Token {
@@ -341,5 +341,5 @@ final class StoredHints: HintSink, @unchecked Sendable {
 private func handover(
     _ view: ClusterView, _ tables: @escaping TableLookup, _ store: HintStore, _ shard: ReplicaShard
 ) -> HandoverWrites {
-    HandoverWrites(view: view, tables: tables, hints: HintKeeper(store: store, replica: shard))
+    HandoverWrites(view: view, tables: tables, hints: ShardHintWriter(store: store, replica: shard))
 }

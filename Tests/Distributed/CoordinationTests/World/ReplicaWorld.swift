@@ -137,13 +137,13 @@ extension ReplicaShard {
     ) {
         self.init(
             store: store, host: host, view: view, truncations: truncations, missed: missed,
-            repairWatermark: { _, _ in TokenSeconds.never }, stages: [])
+            repairWatermark: { _, _ in TokenTimeMap.never }, stages: [])
     }
 }
 
 /// The repair watermark of all of a node's tokens, which tests set.
 final class TestWatermark: Sendable {
-    let seconds: Atomic<Int64> = Atomic(TokenSeconds.never)
+    let seconds: Atomic<Int64> = Atomic(TokenTimeMap.never)
 }
 
 /// One node of a `ReplicaWorld`.
@@ -231,7 +231,7 @@ final class ReplicaNode: @unchecked Sendable {
     func take(_ members: [Member]) async throws {
         topology = Topology(members: members, local: id)
         for index in views.indices {
-            try await replica.run(on: index) { [self] _ in views[index].take(topology) }
+            try await replica.run(on: index) { [self] _ in views[index].update(topology) }
         }
     }
 

@@ -6,7 +6,7 @@ import Testing
 /// The pool of objects for requests under way.
 @Suite struct RequestPoolTests {
     private final class Request: PooledRequest {
-        var place = 0
+        var poolIndex = 0
         let number: Int
         init(_ number: Int) { self.number = number }
     }
@@ -24,20 +24,20 @@ import Testing
                         return Request(made)
                     })
             } else {
-                pool.giveBack(taken.remove(at: generator.below(taken.count)))
+                pool.release(taken.remove(at: generator.below(taken.count)))
             }
             if generator.below(500) == 0 { pool.trim() }
         }
         #expect(pool.inUse.map(\.number).sorted() == taken.map(\.number).sorted())
-        #expect(pool.inUse.indices.allSatisfy { pool.inUse[$0].place == $0 })
-        for request in taken { pool.giveBack(request) }
+        #expect(pool.inUse.indices.allSatisfy { pool.inUse[$0].poolIndex == $0 })
+        for request in taken { pool.release(request) }
         #expect(pool.inUse.isEmpty)
     }
 
     @Test func afterABurstTheSurplusGoesAndAFewStay() {
         var pool = RequestPool<Request>()
         let taken: [Request] = (0..<5_000).map { number in pool.take { Request(number) } }
-        for request in taken { pool.giveBack(request) }
+        for request in taken { pool.release(request) }
         pool.trim()
         #expect(pool.count == 5_000)
         var rounds = 0
@@ -61,7 +61,7 @@ import Testing
                     return Request(number)
                 }
             }
-            for request in taken { pool.giveBack(request) }
+            for request in taken { pool.release(request) }
             pool.trim()
         }
         #expect(made == 1_000)

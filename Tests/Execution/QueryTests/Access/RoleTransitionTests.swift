@@ -30,7 +30,7 @@ import Testing
 
         /// Carries a statement out; returns the sentence with which it is refused.
         mutating func refusal(_ text: String, by role: String = "root") throws -> String? {
-            let actor = Actor(role, metadata.access, isChecked: isChecked)
+            let actor = Principal(role, metadata.access, isChecked: isChecked)
             let context = RoleTransition.Context(actor: actor, keyspace: nil, passwordHash: "hash")
             do {
                 let transition = try RoleTransition.applying(
@@ -51,10 +51,10 @@ import Testing
         let first: Role? = roles.access.roles["ann"]
         roles.metadata.epoch += 1
         #expect(try roles.refusal("ALTER ROLE ann WITH LOGIN = true") == nil)
-        #expect(roles.access.roles["ann"]?.madeEpoch == first?.madeEpoch)
+        #expect(roles.access.roles["ann"]?.creationEpoch == first?.creationEpoch)
         #expect(try roles.refusal("DROP ROLE ann") == nil)
         #expect(try roles.refusal("CREATE ROLE ann") == nil)
-        #expect(roles.access.roles["ann"]?.madeEpoch != first?.madeEpoch)
+        #expect(roles.access.roles["ann"]?.creationEpoch != first?.creationEpoch)
     }
 
     @Test func noRoleIsAMemberOfItself() throws {

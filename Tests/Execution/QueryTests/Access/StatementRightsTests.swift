@@ -145,7 +145,7 @@ import Testing
     }
 
     /// Ann with some rights, among others.
-    private func ann(_ grants: [(PermissionSet, AccessResource)], isChecked: Bool = true) -> Actor {
+    private func ann(_ grants: [(PermissionSet, AccessResource)], isChecked: Bool = true) -> Principal {
         var rules = AccessRules()
         for name in ["ann", "bob", "staff", "cat"] { rules.set(Role(name: name)) }
         var cat = Role(name: "cat")
@@ -155,11 +155,11 @@ import Testing
         for (permissions, resource) in grants {
             rules.set(permissions.union(rules.grants[resource]?["ann"] ?? []), of: "ann", on: resource)
         }
-        return Actor("ann", rules, isChecked: isChecked)
+        return Principal("ann", rules, isChecked: isChecked)
     }
 
     /// The sentence with which somebody is refused; nil when he is not.
-    private func refusal(_ text: String, by actor: Actor, isPrepared: Bool = false) throws -> String? {
+    private func refusal(_ text: String, by actor: Principal, isPrepared: Bool = false) throws -> String? {
         // A schema change is checked again, against the rules in the metadata.
         try node.world.run { [log = node.log] in
             _ = try await log.change(timeout: .seconds(10)) { before in
@@ -193,8 +193,8 @@ import Testing
     }
 
     /// The rules of the actor are those of no cluster.
-    private static func apply(_ change: Statement, by actor: Actor, _ schema: Schema) throws {
-        if try RoleLists(actor: actor, schema: schema, keyspace: "ks").answer(to: change) != nil { return }
+    private static func apply(_ change: Statement, by actor: Principal, _ schema: Schema) throws {
+        if try RoleLists(actor: actor, schema: schema, keyspace: "ks").result(to: change) != nil { return }
         let address = SocketAddress.loopback(port: 7000)
         let founder = Member(
             id: NodeID(UUID(high: 1, low: 2)), internode: address, native: address, datacenter: "dc1", rack: "rack1",
@@ -230,7 +230,7 @@ import Testing
             "BACKUP CLUSTER TO 'u'", "RESTORE CLUSTER FROM 'u'", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u'",
         ], [true, false])
     func theClusterScopeNeedsASuperuser(text: String, isChecked: Bool) throws {
-        let actor: Actor = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
+        let actor: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
         #expect(try refusal(text, by: actor)?.hasPrefix("Only superusers") == true)
     }
 

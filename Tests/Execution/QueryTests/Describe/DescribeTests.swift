@@ -36,7 +36,7 @@ import Testing
             "CREATE TYPE z (a int)", "CREATE TYPE b (z frozen<z>, y list<frozen<z>>)", "CREATE TYPE unused (a int)",
             "CREATE TABLE t (id int PRIMARY KEY, v map<int, frozen<b>>)")
         let table = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
-        let text: String = CreateStatementText.whole(table)
+        let text: String = CreateStatementText.snapshotSchema(table)
         #expect(!text.contains("unused"))
         var restored = try SchemaSandbox()
         // Twice: another table may have brought the types.
@@ -55,7 +55,7 @@ import Testing
         let table = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
         var restored = try SchemaSandbox()
         for _ in 0..<2 {
-            for statement in CreateStatementText.whole(table).split(separator: ";\n") {
+            for statement in CreateStatementText.snapshotSchema(table).split(separator: ";\n") {
                 try restored.apply(String(statement))
             }
         }
@@ -71,7 +71,7 @@ import Testing
         try sandbox.apply("ALTER TABLE t ADD v int")
         let table = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
         var restored = try SchemaSandbox()
-        for statement in CreateStatementText.whole(table).split(separator: ";\n") {
+        for statement in CreateStatementText.snapshotSchema(table).split(separator: ";\n") {
             try restored.apply(String(statement))
         }
         #expect(restored.schema.keyspace("ks")?.tables["t"]?.columns == table.columns)
@@ -92,7 +92,7 @@ import Testing
             "ALTER TABLE t DROP b USING TIMESTAMP 5", "ALTER TABLE t ADD b int")
         let table = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
         try sandbox.apply("DROP TABLE t")
-        for statement in CreateStatementText.whole(table).split(separator: ";\n") {
+        for statement in CreateStatementText.snapshotSchema(table).split(separator: ";\n") {
             try sandbox.apply(String(statement))
         }
         let restored = try #require(sandbox.schema.keyspace("ks")?.tables["t"])

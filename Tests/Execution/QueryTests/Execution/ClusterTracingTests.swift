@@ -155,7 +155,7 @@ import Testing
                 let context = RequestContext(consistency: .quorum, keyspace: "ks", trace: trace)
                 _ = try await executor.execute(
                     try executor.parse("UPDATE t SET v = 2 WHERE k = \(key)", keyspace: "ks"), [], context)
-                executor.keep(
+                executor.saveTrace(
                     trace,
                     of: TracedRequest(
                         request: "Execute CQL3 query", client: [127, 0, 0, 1], parameters: [("query", "…")]))
@@ -182,7 +182,7 @@ import Testing
             try cluster.world.run(for: .milliseconds(1))
             return try cluster.world.run {
                 try await group.run(on: 1) { executor in
-                    (0..<1_000).count { _ in executor.traceThreshold != 0 && executor.drawsTrace() }
+                    (0..<1_000).count { _ in executor.traceThreshold != 0 && executor.shouldSampleTrace() }
                 }
             }
         }

@@ -22,7 +22,7 @@ final class ClusterUnderTest: @unchecked Sendable {
     private let members: [Member]
     private(set) var schema: Schema
     private let limits: QueryLimits
-    private let formats: Formats
+    private let formats: FormatVersion
     private var tableCount: UInt64 = 0
 
     /// - Parameters:
@@ -31,7 +31,7 @@ final class ClusterUnderTest: @unchecked Sendable {
     init(
         nodes count: Int = 3, shards: Int = 2, seed: UInt64 = 1, datacenters: [String] = [],
         replication: [String: String] = ClusterUnderTest.simple(3),
-        limits: QueryLimits = QueryLimits(), formats: Formats = .first, _ statements: String...
+        limits: QueryLimits = QueryLimits(), formats: FormatVersion = .first, _ statements: String...
     ) throws {
         let world = SimulatedWorld(seed: seed)
         let machines = (0..<count).map { world.makeHost(name: "node\($0)", loopCount: shards) }
@@ -107,7 +107,7 @@ final class ClusterUnderTest: @unchecked Sendable {
     // MARK: Statements
 
     /// Runs a statement that changes the schema, on all nodes but one.
-    func change(_ text: String, except missing: Int? = nil, formats: Formats = .newest) throws {
+    func change(_ text: String, except missing: Int? = nil, formats: FormatVersion = .newest) throws {
         guard let first = nodes.compactMap({ $0 }).first,
             case .schema(let statement) = try first.group.executors[0].parse(text, keyspace: "ks").plan
         else { return }
@@ -121,7 +121,7 @@ final class ClusterUnderTest: @unchecked Sendable {
         let changed: Schema = schema
         for (index, node) in nodes.enumerated() where index != missing {
             guard let node else { continue }
-            try world.run { try await node.live.follow(changed) }
+            try world.run { try await node.live.apply(changed) }
         }
     }
 
@@ -186,7 +186,7 @@ final class ClusterNode: @unchecked Sendable {
 
     static func start(
         _ member: Member, of members: [Member], on host: Host, _ schema: Schema, _ limits: QueryLimits,
-        _ formats: Formats
+        _ formats: FormatVersion
     ) async throws -> ClusterNode {
         try await host.disk.createDirectory("data/metadata")
         var options = StorageOptions(dataDirectory: "data", commitLogDirectory: "data/commitlog")
@@ -203,7 +203,7 @@ final class ClusterNode: @unchecked Sendable {
             host: host, local: member.id, liveness: liveness, messages: messages, clock: clock,
             hints: try await HintStore.open(host: host, options: HintOptions(directory: "data/hints")),
             truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
-            batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenSeconds.never }, stages: [])
+            batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenTimeMap.never }, stages: [])
         let coordination = NodeCoordination(
             parts, engine: engine, topology: Topology(members: members, local: member.id),
             paxos: try #require(PaxosTable(SystemTables.paxos)))

@@ -11,7 +11,7 @@ import Testing
 /// Ends with the reply; with nil when the read is for the general way.
 private final class AwaitedReply: Awaited<[UInt8]?>, FastObserver, @unchecked Sendable {
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) { finish(end == .agreed ? read.reply.array() : nil) }
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) { finish(end == .agreed ? read.reply.array() : nil) }
 }
 
 /// Tests of reads that the hot path holds against other replicas, of a table `t (k, c, v, m set<int>, s STATIC)`.

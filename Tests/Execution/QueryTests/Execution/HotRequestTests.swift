@@ -11,7 +11,7 @@ import Testing
 @Suite struct HotRequestTests {
     private final class Observer: FastObserver {
         func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
-        func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {}
+        func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {}
     }
 
     @Test(arguments: [

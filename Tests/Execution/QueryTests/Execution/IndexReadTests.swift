@@ -104,13 +104,13 @@ import Testing
     }
 
     @Test func aSearchCoversOnlyTheWantedRowsOfAPartition() {
-        func place(_ row: [UInt8]) -> IndexPlace { IndexPlace(token: .minimum, key: [1], clustering: row) }
+        func place(_ row: [UInt8]) -> IndexedRowKey { IndexedRowKey(token: .minimum, key: [1], clustering: row) }
         let command = ReadCommand(
             partitions: .one(token: .minimum, key: [1]), slices: [ClusteringSlice(start: [3, 5, 0], end: [3, 9])])
-        #expect(command.placeBeforeRows == place([3, 5]))
+        #expect(command.indexStartKey == place([3, 5]))
         #expect(!command.ends(before: place([3, 8])))
         #expect(command.ends(before: place([3, 9])))
-        #expect(ReadCommand(partitions: .all).placeBeforeRows == nil)
+        #expect(ReadCommand(partitions: .all).indexStartKey == nil)
     }
 
     @Test func anIndexOfRowsThatAreThereFindsThem() throws {

@@ -16,7 +16,7 @@ import Testing
             "INSERT INTO p (id, c, name, pin, note) VALUES (1, 15, 'Bob', 99, 'y')")
     }
 
-    private static func context(_ rights: MaskRights) -> RequestContext {
+    private static func context(_ rights: MaskAccess) -> RequestContext {
         var context = RequestContext(keyspace: "ks")
         var permissions: PermissionSet = [.select, .modify]
         if rights == .clear { permissions.insert(.unmask) }
@@ -24,11 +24,11 @@ import Testing
         var rules = AccessRules()
         rules.set(Role(name: "ann", canLogin: true))
         rules.set(permissions, of: "ann", on: .allKeyspaces)
-        context.login = Login(Actor("ann", rules, isChecked: true))
+        context.login = Login(Principal("ann", rules, isChecked: true))
         return context
     }
 
-    private static func refusal(_ node: NodeUnderTest, _ text: String, _ rights: MaskRights) -> CQLError? {
+    private static func refusal(_ node: NodeUnderTest, _ text: String, _ rights: MaskAccess) -> CQLError? {
         do {
             _ = try node.run(text, [], context(rights))
             return nil

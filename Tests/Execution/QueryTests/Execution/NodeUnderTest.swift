@@ -43,7 +43,7 @@ final class NodeUnderTest: Sendable {
             for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
             let live = LiveSchema(catalog: catalog, localDatacenter: "dc1", group: group) { _ in }
             await log.listen { metadata in
-                do { try await live.follow(metadata.schema) } catch { Issue.record(error) }
+                do { try await live.apply(metadata.schema) } catch { Issue.record(error) }
             }
             _ = try await log.start(seeds: [], timeout: .seconds(10))
             return (group, node, log)
@@ -76,7 +76,7 @@ final class NodeUnderTest: Sendable {
                 host: host, local: local, liveness: Liveness(local: local), messages: messages, clock: clock,
                 hints: hints,
                 truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
-                batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenSeconds.never }, stages: []),
+                batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenTimeMap.never }, stages: []),
             engine: engine, topology: Topology(members: [member], local: local),
             paxos: try #require(PaxosTable(SystemTables.paxos)))
     }

@@ -74,10 +74,10 @@ import Testing
 
     @Test func aNodeWhoseClockMostOthersKnowToBeWrongGivesNoTimes() throws {
         let node = try NodeUnderTest(Self.table, "CREATE TABLE counts (k int PRIMARY KEY, n counter)")
-        var standing = ClockStanding()
+        var standing = ClockSkew()
         standing.isFarOff = true
         standing.aheadMicroseconds = 600_000_000
-        node.group.executors[0].coordination.view.clock.data.take(standing)
+        node.group.executors[0].coordination.view.clock.data.apply(standing)
         let insert = "INSERT INTO t (k, c, v) VALUES (1, 1, 'x')"
         for statement in [insert, insert + " IF NOT EXISTS", "BEGIN BATCH \(insert); APPLY BATCH"] {
             guard case .overloaded(let message) = node.refusal(statement) else {
@@ -89,7 +89,7 @@ import Testing
         try node.run(insert + " USING TIMESTAMP 5")
         try node.run("UPDATE counts SET n = n + 1 WHERE k = 1")
         #expect(try node.row("SELECT v, writetime(v) FROM t") == "'x' | 5")
-        node.group.executors[0].coordination.view.clock.data.take(ClockStanding())
+        node.group.executors[0].coordination.view.clock.data.apply(ClockSkew())
         #expect(node.refusal(insert) == nil)
     }
 }

@@ -176,7 +176,7 @@ import Testing
 
 private final class NobodyWaits: FastObserver {
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {}
+    func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {}
 }
 
 extension ShardExecutor {

@@ -7,7 +7,7 @@ import Testing
     /// A hundredth of the tokens up to the end of the later ones has been read.
     private func takesAll(rows: Int, bytes: Int = 0, missing: Int) -> Bool {
         ScanForecast(covered: Token(0)...Token(999), rowCount: rows, byteCount: bytes, missingRowCount: missing)
-            .takesAll(of: Token(50_000)...Token(99_999), byteLimit: 1_000)
+            .includesAll(of: Token(50_000)...Token(99_999), byteLimit: 1_000)
     }
 
     @Test func aPageThatFindsLittleGetsFar() {

@@ -33,11 +33,11 @@ import Testing
     @Test func aStatementIsOutdatedExactlyWhenOneOfItsNamesChanges() throws {
         let statements = try ["SELECT f(v) FROM t", "DELETE FROM t WHERE k = f(1)", "SELECT abs(v) FROM t"].map(plan)
         try define("other()", "return 1;")
-        #expect(statements.map { $0.holds(in: catalog) } == [true, true, true])
+        #expect(statements.map { $0.isValid(in: catalog) } == [true, true, true])
         try node.run("DROP FUNCTION f")
-        #expect(statements.map { $0.holds(in: catalog) } == [false, false, true])
+        #expect(statements.map { $0.isValid(in: catalog) } == [false, false, true])
         try define("abs(x int)", "return 1;")
-        #expect(!statements[2].holds(in: catalog))
+        #expect(!statements[2].isValid(in: catalog))
     }
 
     @Test(arguments: [("TreeSet", "x", "[0, 5]"), ("LinkedHashSet", "null", "[null, 0]")])
@@ -69,7 +69,7 @@ import Testing
         rules.set(Role(name: "ann"))
         rules.set(.select, of: "ann", on: .allKeyspaces)
         var context = RequestContext(keyspace: "ks")
-        context.login = Login(Actor("ann", rules, isChecked: true))
+        context.login = Login(Principal("ann", rules, isChecked: true))
         try define("g(x int, extra y)", "return extra.getInt(\"a\");")
         try node.run("ALTER TABLE t ALTER v MASKED WITH g({a: 3})")
         try node.run("ALTER TYPE y ADD b int")

@@ -86,7 +86,7 @@ import Testing
                 + "PRIMARY KEY (k, c))",
             "ALTER TABLE t DROP v USING TIMESTAMP 5", "ALTER TABLE t ADD v int MASKED WITH mask_replace(-1)")
         let table: TableDefinition = try sandbox.table("t")
-        let text: String = CreateStatementText.whole(table)
+        let text: String = CreateStatementText.snapshotSchema(table)
         #expect(text.contains("    s text static MASKED WITH system.mask_outer(null, 2),\n"))
         #expect(text.contains("    l list<text> MASKED WITH system.mask_replace(['it''s']),\n"))
         #expect(text.hasSuffix("ALTER TABLE ks.t ADD v int MASKED WITH system.mask_replace(-1);"))

@@ -13,7 +13,7 @@ struct SchemaSandbox {
     var keyspace: String? = "ks"
     var dataCenters: [String: Int] = ["dc1": 1]
     /// What the nodes of the cluster read.
-    var formats: Formats = .newest
+    var formats: FormatVersion = .newest
     private var tableCount: UInt64 = 0
 
     init(_ statements: String...) throws {

@@ -15,7 +15,7 @@ import Testing
     @Test func aViewNeedsItsFormats() throws {
         var sandbox: SchemaSandbox = try SchemaSandbox(base)
         sandbox.formats = .backups
-        #expect(sandbox.refusal(create)?.message.hasSuffix("views need \(Formats.views)") == true)
+        #expect(sandbox.refusal(create)?.message.hasSuffix("views need \(FormatVersion.views)") == true)
     }
 
     @Test func containsNeedsItsFormatsAndFollowsRenamedFields() throws {
@@ -69,7 +69,7 @@ import Testing
     @Test(arguments: [("f(x int)", "f(1)"), ("f()", "ks.f()"), ("abs(x int)", "abs((int) 1)")])
     func aUserDefinedFunctionRunsOnceAndNeedsExecute(signature: String, call: String) throws {
         var sandbox: SchemaSandbox = try SchemaSandbox(base, function(signature, returning: "7"))
-        let needs: [AccessNeed] = AccessNeed.of(try CQLParser.parse(view(call)).statement, "ks", sandbox.schema)
+        let needs: [RequiredPermission] = RequiredPermission.of(try CQLParser.parse(view(call)).statement, "ks", sandbox.schema)
         #expect(needs.map(\.permission) == [.alter, .execute])
         try sandbox.apply(view(call))
         try sandbox.apply(function(signature, returning: "8"))
@@ -100,7 +100,7 @@ import Testing
         let sandbox: SchemaSandbox = try SchemaSandbox(base, create + " WITH comment = 'a\r\nb\rc\n'")
         let view: TableDefinition = try sandbox.table("w")
         let text: String = ViewStatementText.snapshot(of: view, in: sandbox.schema)
-        #expect(ViewStatementText.layout(inSnapshot: text)?.contains(CreateStatementText.whole(view)) == true)
+        #expect(ViewStatementText.layout(inSnapshot: text)?.contains(CreateStatementText.snapshotSchema(view)) == true)
         #expect(try SchemaSandbox(base, text).table("w") == view)
     }
 

@@ -48,7 +48,7 @@ import Testing
         try node.flush()
         let answer = try withIndex(of: node.group, in: node.world) { table, index in
             table.shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
-            return try await table.findPlaces(
+            return try await table.searchIndex(
                 Self.command(TextSearch(.matches, clauses: [TextClause(terms: [[0x7A]])]), index))
         }
         #expect((answer != .notReady) == isSearched)
@@ -67,7 +67,7 @@ import Testing
             let search = TextSearch(.matches, clauses: [TextClause(terms: [], prefix: [0x68])])
             var command = Self.command(search, index)
             command.deadlineNanoseconds = time.monotonicNanoseconds + 1_000_000_000
-            let timely = try await table.findPlaces(command)
+            let timely = try await table.searchIndex(command)
             var late = TextIndexSearch(command, search, index, table)
             try await time.sleep(for: .seconds(2))
             return [timely, try await late.run()]
@@ -86,15 +86,15 @@ import Testing
             let writer = IndexFileWriter(shard: table.shard, table: table, index: index, generation: generation)
             let file = try await writer.write(as: "malformed.idx") { (writer) throws(StorageError) in
                 if hasVectors {
-                    let centre = (VectorEntries.centrePlace(0), VectorMath.value([1, 0]))
-                    try IndexFileWriter.add([centre], under: VectorEntries.centres, to: writer)
-                    let group: ([UInt8], [UInt8]) = (VectorEntries.groupPlace(0), [9])
+                    let centre = (VectorEntries.centroidKey(0), VectorMath.value([1, 0]))
+                    try IndexFileWriter.add([centre], under: VectorEntries.centroidsTerm, to: writer)
+                    let group: ([UInt8], [UInt8]) = (VectorEntries.groupKey(0), [9])
                     return try IndexFileWriter.add([group], under: VectorEntries.term(ofList: 0), to: writer)
                 }
                 writer.beginPartition(TextEntries.summariesKey)
                 let place: [UInt8] = TextEntries.onlyRow
                 try place.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
-                    try writer.addRow(clustering: place, row: PlaceRunCursor.presence)
+                    try writer.addRow(clustering: place, row: IndexRunCursor.markerOnlyRow)
                 }
                 writer.endPartition()
             }
@@ -119,7 +119,7 @@ import Testing
         columns[body].indexes[0].options["index_analyzer"] = "klingon"
         schema.keyspaces["ks"]?.tables["t"] = table.replacingColumns(columns)
         let (node, changed) = (try #require(cluster.nodes[2]), schema)
-        try cluster.world.run { try await node.live.follow(changed) }
+        try cluster.world.run { try await node.live.apply(changed) }
         for k in 0..<30 { try cluster.run("INSERT INTO t (k, body) VALUES (\(k), 'Two nests')", on: 2, .one) }
         for text in [
             "SELECT k FROM t WHERE body : 'nest'", "SELECT k FROM t WHERE body = 'nest' ALLOW FILTERING",

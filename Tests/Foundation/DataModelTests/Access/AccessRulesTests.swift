@@ -59,9 +59,9 @@ import Testing
         let kept: [AccessResource] = [.allKeyspaces, .keyspace("kk"), .table(keyspace: "kk", name: "t")]
         let gone: [AccessResource] = [.keyspace("k"), .allTables(keyspace: "k"), table]
         for resource in kept + gone { rules.set(.select, of: "ann", on: resource) }
-        rules.forget(table)
+        rules.revokeAll(table)
         #expect(Set(rules.grants.keys) == Set(kept + gone.dropLast()))
-        rules.forget(.keyspace("k"))
+        rules.revokeAll(.keyspace("k"))
         #expect(Set(rules.grants.keys) == Set(kept))
     }
 
@@ -69,11 +69,11 @@ import Testing
         var rules = AccessRules()
         rules.set([try #require(AddressRange("10.1.0.0/16")), try #require(AddressRange("::1"))], for: "office")
         var role = Role(name: "ann", canLogin: true)
-        #expect(rules.admits(role, from: [9, 9, 9, 9]))
+        #expect(rules.allowsLogin(role, from: [9, 9, 9, 9]))
         role.networks = ["192.168.0.0/24", "office"]
-        #expect(rules.admits(role, from: [10, 1, 9, 9]) && rules.admits(role, from: [192, 168, 0, 7]))
-        #expect(!rules.admits(role, from: [10, 2, 0, 0]) && !rules.admits(role, from: [192, 168, 1, 7]))
+        #expect(rules.allowsLogin(role, from: [10, 1, 9, 9]) && rules.allowsLogin(role, from: [192, 168, 0, 7]))
+        #expect(!rules.allowsLogin(role, from: [10, 2, 0, 0]) && !rules.allowsLogin(role, from: [192, 168, 1, 7]))
         role.networks = ["a group that is gone"]
-        #expect(!rules.admits(role, from: [10, 1, 9, 9]))
+        #expect(!rules.allowsLogin(role, from: [10, 1, 9, 9]))
     }
 }

@@ -34,7 +34,7 @@ import Testing
         let wanted: [UInt8] = CollectionValue.tuple([
             CollectionValue.list([sorted]), CollectionValue.map([(key: sorted, value: int(1))], keyType: inner),
         ])
-        let form = ComparableForm(type)
+        let form = ByteComparableEncoding(type)
         let areNormal: [Bool] = [form.isNormal(value.span.bytes), form.isNormal(wanted.span.bytes)]
         #expect(areNormal == [false, true])
         #expect(try form.normal(value.span.bytes) == wanted)
@@ -103,7 +103,7 @@ import Testing
         ]
         for (type, values) in [(list, lists), (tuple, tuples), (map, maps)] {
             for index in 1..<values.count {
-                let order: Int = ComparableForm(type).order(values[index - 1], values[index])
+                let order: Int = ByteComparableEncoding(type).order(values[index - 1], values[index])
                 #expect(order < 0, "\(type.cqlName) \(index)")
             }
         }

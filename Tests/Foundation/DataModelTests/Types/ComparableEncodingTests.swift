@@ -3,13 +3,13 @@ import Primitives
 import Testing
 
 @Suite struct ComparableEncodingTests {
-    private func encoded(_ value: [UInt8], _ form: ComparableForm, descending: Bool = false) throws -> [UInt8] {
+    private func encoded(_ value: [UInt8], _ form: ByteComparableEncoding, descending: Bool = false) throws -> [UInt8] {
         var writer = ByteWriter()
         try ComparableEncoder.append(value.span.bytes, form: form, descending: descending, to: &writer)
         return writer.array()
     }
 
-    private func decoded(_ bytes: [UInt8], _ form: ComparableForm, descending: Bool = false) throws -> [UInt8] {
+    private func decoded(_ bytes: [UInt8], _ form: ByteComparableEncoding, descending: Bool = false) throws -> [UInt8] {
         var reader = ByteReader(bytes.span.bytes)
         var writer = ByteWriter()
         let isValue: Bool = try ComparableDecoder.decode(&reader, form: form, descending: descending, into: &writer)
@@ -26,7 +26,7 @@ import Testing
     }
 
     private func check(_ type: CQLType, _ values: [[UInt8]], seed: UInt64) throws {
-        let form = ComparableForm(type)
+        let form = ByteComparableEncoding(type)
         let forms: [[UInt8]] = try values.map { try encoded($0, form) }
         let reversed: [[UInt8]] = try values.map { try encoded($0, form, descending: true) }
         for (index, bytes) in forms.enumerated() {
@@ -69,7 +69,7 @@ import Testing
             var values = RandomValues(seed: seed)
             values.isCanonical = seed % 2 == 0
             let type: CQLType = values.type(depth: 3)
-            let form = ComparableForm(type)
+            let form = ByteComparableEncoding(type)
             for _ in 0..<6 {
                 let value: [UInt8] = values.value(type)
                 for descending in [false, true] {
@@ -105,11 +105,11 @@ import Testing
         ]
         for (type, text, wanted) in cases {
             let value: [UInt8] = try type.valueBytes(ofText: text)
-            let got: [UInt8] = try encoded(value, ComparableForm(type))
+            let got: [UInt8] = try encoded(value, ByteComparableEncoding(type))
             #expect(got == wanted, "\(type.cqlName) \(text)")
         }
         let list: [UInt8] = CollectionValue.list([[0, 0, 0, 1], []])
-        let got: [UInt8] = try encoded(list, ComparableForm(.list(.int, isMultiCell: false)))
+        let got: [UInt8] = try encoded(list, ByteComparableEncoding(.list(.int, isMultiCell: false)))
         #expect(got == [3, 3, 0x80, 0, 0, 1, 2, 0])
     }
 
@@ -117,33 +117,33 @@ import Testing
         for type in RandomValues.ordered where type != .tinyint && type != .smallint && type != .date && type != .time {
             var null = ByteWriter()
             ComparableEncoder.appendNull(descending: false, to: &null)
-            let empty: [UInt8] = try encoded([], ComparableForm(type))
+            let empty: [UInt8] = try encoded([], ByteComparableEncoding(type))
             var values = RandomValues(seed: 7)
             var value: [UInt8] = values.value(type)
             while value.isEmpty { value = values.value(type) }
             let least: [UInt8] = null.array()
             #expect(least == [1])
             #expect(empty == [2])
-            #expect(try encoded(value, ComparableForm(type))[0] == 3)
+            #expect(try encoded(value, ByteComparableEncoding(type))[0] == 3)
         }
     }
 
     @Test func elementsAreWrittenWithTheirLengthAndNullAsMinusOne() throws {
         let value: [UInt8] = [1, 2]
         var bytes = ByteWriter()
-        try ComparableEncoder.append(value.span.bytes, form: ComparableForm(.blob), descending: true, to: &bytes)
+        try ComparableEncoder.append(value.span.bytes, form: ByteComparableEncoding(.blob), descending: true, to: &bytes)
         ComparableEncoder.appendNull(descending: true, to: &bytes)
         let all: [UInt8] = bytes.array()
         var reader = ByteReader(all.span.bytes)
         var writer = ByteWriter()
-        try ComparableDecoder.decodeElement(&reader, form: ComparableForm(.blob), descending: true, into: &writer)
-        try ComparableDecoder.decodeElement(&reader, form: ComparableForm(.blob), descending: true, into: &writer)
+        try ComparableDecoder.decodeElement(&reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
+        try ComparableDecoder.decodeElement(&reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
         let elements: [UInt8] = writer.array()
         #expect(elements == [0, 0, 0, 2, 1, 2, 0xFF, 0xFF, 0xFF, 0xFF])
     }
 
     @Test func decimalsThatAreEqualHaveTheSameBytes() throws {
-        let form = ComparableForm(.decimal)
+        let form = ByteComparableEncoding(.decimal)
         let same: [String] = ["1", "1.0", "1.000", "1E0", "10E-1", "0.01E2"]
         let forms: Set<[UInt8]> = Set(try same.map { try encoded(try CQLType.decimal.valueBytes(ofText: $0), form) })
         #expect(forms.count == 1)
@@ -173,7 +173,7 @@ import Testing
         for (type, texts) in [(CQLType.timeuuid, timeuuids), (CQLType.uuid, uuids)] {
             let values: [[UInt8]] = try texts.map { try type.valueBytes(ofText: $0) }
             for index in 1..<values.count {
-                let order: Int = ComparableForm(type).order(values[index - 1], values[index])
+                let order: Int = ByteComparableEncoding(type).order(values[index - 1], values[index])
                 #expect(order < 0, "\(texts[index - 1]) is before \(texts[index])")
             }
             try check(type, values, seed: 0)
@@ -195,14 +195,14 @@ import Testing
             writer.write(UInt8(9))
             let message: String? = refusal {
                 try ComparableEncoder.append(
-                    value.span.bytes, form: ComparableForm(type), descending: false, to: &writer)
+                    value.span.bytes, form: ByteComparableEncoding(type), descending: false, to: &writer)
             }
             #expect(message != nil, "\(type.cqlName)")
             let left: [UInt8] = writer.array()
             #expect(left == [9], "\(type.cqlName)")
         }
-        #expect(!ComparableForm(.tuple([.int, .duration])).isEncodable)
-        #expect(ComparableForm(.tuple([.int, .text])).isEncodable)
+        #expect(!ByteComparableEncoding(.tuple([.int, .duration])).isEncodable)
+        #expect(ByteComparableEncoding(.tuple([.int, .text])).isEncodable)
     }
 
     @Test func longNumbersKeepTheirOrder() throws {
@@ -214,7 +214,7 @@ import Testing
         }
         try check(.varint, values, seed: 0)
         for value in values {
-            let back: [UInt8] = try decoded(try encoded(value, ComparableForm(.varint)), ComparableForm(.varint))
+            let back: [UInt8] = try decoded(try encoded(value, ByteComparableEncoding(.varint)), ByteComparableEncoding(.varint))
             #expect(back == value)
         }
     }
@@ -223,7 +223,7 @@ import Testing
         for seed in UInt64(1_000)..<1_600 {
             var values = RandomValues(seed: seed)
             let type: CQLType = values.type(depth: 3)
-            let form = ComparableForm(type)
+            let form = ByteComparableEncoding(type)
             for round in 0..<12 {
                 var bytes: [UInt8] = values.random.bytes(values.random.below(40))
                 if round % 2 == 0, var good = try? encoded(values.value(type), form), !good.isEmpty {

@@ -225,7 +225,7 @@ import Testing
         var previous = CivilDate(daysSinceEpoch: -800_000)
         for day in -799_999...800_000 where day % 7 != 3 || day % 1_461 < 8 {
             let date = CivilDate(daysSinceEpoch: day)
-            let isPlausible: Bool = date.exists && date.daysSinceEpoch == day && previous.daysSinceEpoch < day
+            let isPlausible: Bool = date.isValid && date.daysSinceEpoch == day && previous.daysSinceEpoch < day
             if !isPlausible { Issue.record("day \(day) is \(date)") }
             previous = date
         }

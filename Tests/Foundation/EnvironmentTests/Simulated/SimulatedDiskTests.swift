@@ -205,7 +205,7 @@ import Testing
     @Test func aFlippedBitIsThere() throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a")
-        machine.disk.plant([0, 0, 0], at: "/d/f")
+        machine.disk.putFile([0, 0, 0], at: "/d/f")
         machine.disk.flipBit(3, ofByte: 1, in: "/d/f")
         #expect(machine.disk.contents(of: "/d/f") == [0, 8, 0])
         machine.disk.flipBit(3, ofByte: 3, in: "/d/f")
@@ -229,7 +229,7 @@ import Testing
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a")
         let host: Host = machine.host
-        machine.disk.plant([1, 2, 3], at: "/f")
+        machine.disk.putFile([1, 2, 3], at: "/f")
         let file: any DiskFile = try world.run { try await host.disk.open("/f", .read) }
         var target: [UInt8] = [0, 0]
         machine.disk.faults.cacheMissProbability = 1

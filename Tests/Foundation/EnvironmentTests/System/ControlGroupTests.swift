@@ -15,7 +15,7 @@ import Testing
             "/sys/fs/cgroup/system.slice/martlet.service/memory.max": "max\n",
             "/sys/fs/cgroup/system.slice/memory.max": "1073741824\n",
         ])
-        #expect(group.processorCount == 2 && group.memoryByteCount == 1 << 30)
+        #expect(group.cpuCount == 2 && group.memoryByteCount == 1 << 30)
     }
 
     @Test func theFirstVersionHasAFolderForEachController() {
@@ -24,10 +24,10 @@ import Testing
             "/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "300000\n", "/sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n",
             "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
         ])
-        #expect(group.processorCount == 3 && group.memoryByteCount == nil)
+        #expect(group.cpuCount == 3 && group.memoryByteCount == nil)
     }
 
     @Test func withoutGroupsThereIsNoLimit() {
-        #expect(limits([:]).processorCount == nil && limits([:]).memoryByteCount == nil)
+        #expect(limits([:]).cpuCount == nil && limits([:]).memoryByteCount == nil)
     }
 }

@@ -39,11 +39,11 @@ import Testing
     @Test func seesAProcessUntilItEnds() throws {
         let process: Int32 = try LocalProcess.start("/bin/cat", ["--", "/dev/zero"], log: "/dev/null")
         #expect(LocalProcess.commandLine(of: process) == ["/bin/cat", "--", "/dev/zero"])
-        #expect(!LocalProcess.hasEnded(process))
+        #expect(!LocalProcess.hasExited(process))
         #expect(LocalProcess.send(.kill, to: process))
         #expect(reap(process) & 0x7F == SIGKILL)
         #expect(LocalProcess.commandLine(of: process) == nil)
-        #expect(LocalProcess.hasEnded(process))
+        #expect(LocalProcess.hasExited(process))
         #expect(!LocalProcess.send(.terminate, to: process))
     }
 
@@ -55,8 +55,8 @@ import Testing
 
     @Test func seesThatAProcessHasEndedThatNobodyAskedFor() throws {
         let process: Int32 = try LocalProcess.start("/bin/true", [], log: "/dev/null")
-        for _ in 0..<10_000 where !LocalProcess.hasEnded(process) { usleep(1_000) }
-        #expect(LocalProcess.hasEnded(process))
+        for _ in 0..<10_000 where !LocalProcess.hasExited(process) { usleep(1_000) }
+        #expect(LocalProcess.hasExited(process))
         #expect(LocalProcess.commandLine(of: process) == nil)
         #expect(reap(process) == 0)
     }
@@ -80,7 +80,7 @@ import Testing
 
     @Test func knowsItself() throws {
         #expect(LocalProcess.commandLine(of: getpid())?.first == CommandLine.arguments.first)
-        #expect(LocalProcess.ownProgram?.hasPrefix("/") == true)
+        #expect(LocalProcess.executablePath?.hasPrefix("/") == true)
         #expect(LocalProcess.workingDirectory?.hasPrefix("/") == true)
         #expect(!LocalProcess.send(.kill, to: 0))
         #expect(!LocalProcess.send(.kill, to: -1))

@@ -4,8 +4,8 @@ import Testing
 
 @Suite struct PrivateInputTests {
     /// What comes of keys; nil when the line goes on.
-    private func typed(_ keys: String) -> UnseenLine.End? {
-        var line = UnseenLine()
+    private func typed(_ keys: String) -> HiddenLineEditor.End? {
+        var line = HiddenLineEditor()
         for byte in keys.utf8 {
             if let end = line.feed(byte) { return end }
         }
@@ -25,8 +25,8 @@ import Testing
     }
 
     @Test func anUnseenLineHasALimit() {
-        let keys = String(repeating: "x", count: UnseenLine.byteLimit + 1) + "\n"
-        #expect(typed(keys)?.text?.utf8.count == UnseenLine.byteLimit)
+        let keys = String(repeating: "x", count: HiddenLineEditor.byteLimit + 1) + "\n"
+        #expect(typed(keys)?.text?.utf8.count == HiddenLineEditor.byteLimit)
         #expect(typed("secret") == nil)
     }
 
@@ -34,9 +34,9 @@ import Testing
         try await withOperatingSystem { _, folder in
             try SmallFiles.write([1], to: folder + "/own", isPrivate: true)
             try SmallFiles.write([1], to: folder + "/open")
-            #expect(!SmallFiles.isOpenToOthers(folder + "/own"))
-            #expect(SmallFiles.isOpenToOthers(folder + "/open"))
-            #expect(!SmallFiles.isOpenToOthers(folder + "/absent"))
+            #expect(!SmallFiles.isAccessibleToOtherUsers(folder + "/own"))
+            #expect(SmallFiles.isAccessibleToOtherUsers(folder + "/open"))
+            #expect(!SmallFiles.isAccessibleToOtherUsers(folder + "/absent"))
         }
     }
 }

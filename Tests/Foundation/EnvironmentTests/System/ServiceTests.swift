@@ -37,11 +37,11 @@ import Testing
     }
 
     @Test func theOwnAddressIsTheOnlyOneThatOthersCanReach() throws {
-        #expect(try OwnAddress.choose(version4: ["10.0.0.2"], version6: ["fd00::1"]) == "10.0.0.2")
-        #expect(try OwnAddress.choose(version4: [], version6: ["fe80::1%eth0", "fd00::1"]) == "fd00::1")
-        #expect(throws: OwnAddress.Fault.none) { try OwnAddress.choose(version4: [], version6: ["fe80::1%eth0"]) }
-        #expect(throws: OwnAddress.Fault.several(["10.0.0.2", "10.1.0.2"])) {
-            try OwnAddress.choose(version4: ["10.0.0.2", "10.1.0.2"], version6: [])
+        #expect(try HostAddressDetector.choose(version4: ["10.0.0.2"], version6: ["fd00::1"]) == "10.0.0.2")
+        #expect(try HostAddressDetector.choose(version4: [], version6: ["fe80::1%eth0", "fd00::1"]) == "fd00::1")
+        #expect(throws: HostAddressDetector.Fault.none) { try HostAddressDetector.choose(version4: [], version6: ["fe80::1%eth0"]) }
+        #expect(throws: HostAddressDetector.Fault.several(["10.0.0.2", "10.1.0.2"])) {
+            try HostAddressDetector.choose(version4: ["10.0.0.2", "10.1.0.2"], version6: [])
         }
     }
 }

@@ -69,8 +69,8 @@ import Testing
             listening.clientCertificates = .required
             listening.trusted = try Certificates.bytes("authority.pem")
             listening.acceptsPlain = encryption != .all
-            settings.listeningSecurity = try await host.network.prepare(listening)
-            settings.callingSecurity = try await host.network.prepare(try Certificates.client(as: "server"))
+            settings.inboundSecurity = try await host.network.prepare(listening)
+            settings.outboundSecurity = try await host.network.prepare(try Certificates.client(as: "server"))
         }
         let id = NodeID(UUID(high: 0, low: number))
         let time: any TimeSource = host.time

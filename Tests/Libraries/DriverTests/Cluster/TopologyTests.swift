@@ -112,11 +112,11 @@ import Testing
     @Test func pausesGrowUpToTheirLimit() {
         var schedule = ReconnectionSchedule()
         schedule.limit = .seconds(5)
-        let pauses: [Duration] = (0..<5).map { _ in schedule.pause(random: 15) }
+        let pauses: [Duration] = (0..<5).map { _ in schedule.nextDelay(random: 15) }
         #expect(pauses == [.seconds(1), .seconds(2), .seconds(4), .seconds(5), .seconds(5)])
         schedule.reset()
-        #expect(schedule.pause(random: 0) == .milliseconds(850))
-        #expect(schedule.pause(random: 30) == .milliseconds(2_300))
+        #expect(schedule.nextDelay(random: 0) == .milliseconds(850))
+        #expect(schedule.nextDelay(random: 30) == .milliseconds(2_300))
     }
 
     @Test func aWrongPasswordIsTriedAgainOnlyAfterTheLongestPause() {
@@ -125,11 +125,11 @@ import Testing
         let failures: [any Error] = [refusal, NoNodeAvailable(attempts: [attempt])]
         for failure in failures {
             var schedule = ReconnectionSchedule()
-            #expect(schedule.pause(after: failure, random: 15) == .seconds(60))
+            #expect(schedule.nextDelay(after: failure, random: 15) == .seconds(60))
         }
         // A server that cannot look it up may let us in soon.
         var schedule = ReconnectionSchedule()
-        #expect(schedule.pause(after: CQLError.badCredentials(message: "no quorum"), random: 15) == .seconds(1))
-        #expect(schedule.pause(after: nil, random: 15) == .seconds(2))
+        #expect(schedule.nextDelay(after: CQLError.badCredentials(message: "no quorum"), random: 15) == .seconds(1))
+        #expect(schedule.nextDelay(after: nil, random: 15) == .seconds(2))
     }
 }

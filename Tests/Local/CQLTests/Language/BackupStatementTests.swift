@@ -16,7 +16,7 @@ import Testing
         #expect(try CQLParser.parse(text).statement.cqlText == text)
         #expect(try CQLParser.parse(text.replacing("SHOW", with: "list")).statement.cqlText == text)
         #expect(BackupStatement.begins(" /* a */ -- b\n" + text.lowercased()))
-        #expect(!StatementSecrets.areIn(text))
+        #expect(!StatementSecrets.containsSecrets(text))
     }
 
     @Test(arguments: [
@@ -43,7 +43,7 @@ import Testing
             "'u' WITH replication = {'key': 'hunter2'}",
         ], ["BACKUP CLUSTER TO ", "DROP BACKUP 'i' IN ", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO ", "SHOW BACKUPS "])
     func credentialsAreHiddenFromLogsAndSyntaxErrors(ending: String, start: String) {
-        let shown: String = StatementSecrets.hidden(start + ending)
+        let shown: String = StatementSecrets.redacted(start + ending)
         #expect(shown.hasPrefix(start) && !shown.contains("hunter2"))
         do { _ = try CQLParser.parse(start + ending) } catch { #expect(!error.description.contains("hunter2")) }
     }

@@ -28,8 +28,8 @@ import Testing
         ("CREATE ROLE password WITH PASSWORD = 'secret'", "CREATE ROLE password WITH PASSWORD = '*******'"),
     ])
     func passwordsOfRolesAreHidden(text: String, shown: String) {
-        #expect(StatementSecrets.hidden(text) == shown)
-        #expect(StatementSecrets.areIn(text))
+        #expect(StatementSecrets.redacted(text) == shown)
+        #expect(StatementSecrets.containsSecrets(text))
     }
 
     @Test(arguments: [
@@ -44,7 +44,7 @@ import Testing
         ("INSERT INTO users (id, password) VALUE (1, 'secret')", "INSERT INTO users (id, password *******"),
     ])
     func ofWhatIsNoStatementTheRestIsHidden(text: String, shown: String) {
-        #expect(StatementSecrets.hidden(text) == shown)
+        #expect(StatementSecrets.redacted(text) == shown)
     }
 
     @Test(arguments: [
@@ -53,14 +53,14 @@ import Testing
         "CREATE TABEL", "GRANT SELECT ON ks.passwords TO bob", "/* open", "-- only a comment",
     ])
     func allElseIsShownAsItIs(text: String) {
-        #expect(StatementSecrets.hidden(text) == text)
-        #expect(!StatementSecrets.areIn(text))
+        #expect(StatementSecrets.redacted(text) == text)
+        #expect(!StatementSecrets.containsSecrets(text))
     }
 
     @Test func aPasswordAmongSeveralStatementsIsFound() {
-        #expect(StatementSecrets.areIn(script: "USE k; CREATE USER a WITH PASSWORD 'b'; SELECT 1"))
-        #expect(StatementSecrets.areIn(script: "USE k; CREATE USER a WITH PASSWORD 'b'"))
-        #expect(!StatementSecrets.areIn(script: "USE k; INSERT INTO t (password) VALUES ('b'); USE l"))
+        #expect(StatementSecrets.containsSecrets(script: "USE k; CREATE USER a WITH PASSWORD 'b'; SELECT 1"))
+        #expect(StatementSecrets.containsSecrets(script: "USE k; CREATE USER a WITH PASSWORD 'b'"))
+        #expect(!StatementSecrets.containsSecrets(script: "USE k; INSERT INTO t (password) VALUES ('b'); USE l"))
     }
 
     /// What clients get they write into logs of their own.

@@ -22,7 +22,7 @@ final class MemoryCluster: ImportTarget {
 
     /// - Parameters:
     ///   - graceStart: what was dead before this second is forgotten at once, as by a merge after every write.
-    ///   - rival: the table that another client creates just before `make` does.
+    ///   - rival: the table that another client creates just before `createTable` does.
     init(
         _ tables: [TableDefinition] = [], keyspaces: Set<String> = ["moved"], purgingBefore graceStart: Int64 = .min,
         rival: TableDefinition? = nil, allowsCompactTables: Bool = true
@@ -47,14 +47,14 @@ final class MemoryCluster: ImportTarget {
 
     func hasKeyspace(_ name: String) throws -> Bool { keyspaces.contains(name) }
 
-    func make(_ table: TableDefinition) async throws {
+    func createTable(_ table: TableDefinition) async throws {
         contents.withLock { $0.tables["\(table.keyspace).\(table.name)"] = MergedTable(rival ?? table) }
     }
 
     func begin(_ table: UUID) async throws {
         try contents.withLock { contents in
             guard contents.tables.values.contains(where: { $0.table.id == table }) else {
-                throw FileProblem("The table was dropped.")
+                throw SSTableToolError("The table was dropped.")
             }
             contents.held.insert(table)
         }

@@ -126,7 +126,7 @@ struct MergedTable {
         for (position, column) in table.clustering.enumerated() where !clustering.isEmpty {
             var value = ByteWriter()
             let isValue: Bool = try ComparableDecoder.decode(
-                &key, form: ComparableForm(column.type), descending: column.isDescending, into: &value)
+                &key, form: ByteComparableEncoding(column.type), descending: column.isDescending, into: &value)
             if isValue { row.values[column.name] = written(HiddenColumn.path(ofKey: position)) ?? value.array() }
         }
         for column in columns {
@@ -152,7 +152,7 @@ struct MergedTable {
         func element(_ cell: Cell, _ type: CQLType) throws -> [UInt8] {
             var path = ByteReader(body[cell.path].span.bytes)
             var value = ByteWriter()
-            _ = try ComparableDecoder.decode(&path, form: ComparableForm(type), descending: false, into: &value)
+            _ = try ComparableDecoder.decode(&path, form: ByteComparableEncoding(type), descending: false, into: &value)
             return value.array()
         }
         let first: [UInt8] = Array(body[cells[0].value])

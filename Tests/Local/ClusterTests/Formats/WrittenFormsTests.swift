@@ -44,8 +44,8 @@ import Testing
         withIndexes.set(schema)
         return [
             ("a greeting", "be8da627", bytes { hello.write(to: &$0) }),
-            ("a welcome", "d57184c2", bytes { HandshakeAnswer.welcome(welcome).write(to: &$0) }),
-            ("a refusal", "d896344", bytes { HandshakeAnswer.refusal(refusal).write(to: &$0) }),
+            ("a welcome", "d57184c2", bytes { HandshakeResponse.welcome(welcome).write(to: &$0) }),
+            ("a refusal", "d896344", bytes { HandshakeResponse.refusal(refusal).write(to: &$0) }),
             ("gossip", "9d323bae", message.bytes),
             ("a change of the metadata", "9a01f4c3", MetadataCodec.encode(edit)),
             ("the metadata", "aa6946fb", MetadataCodec.encode(after)),
@@ -58,7 +58,7 @@ import Testing
     @Test func nodesSayAndKeepWhatTheReleaseBeforeReads() {
         for sample in Self.samples {
             let found = String(Checksum.crc32c(sample.bytes.span.bytes), radix: 16)
-            #expect(found == sample.digest, "\(sample.name) has another form than in formats \(Formats.newest)")
+            #expect(found == sample.digest, "\(sample.name) has another form than in formats \(FormatVersion.newest)")
         }
     }
 }

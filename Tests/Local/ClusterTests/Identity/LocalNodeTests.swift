@@ -99,7 +99,7 @@ import Testing
                 _ = try await log.load()
                 Issue.record("byte \(index) was not missed")
             } catch {
-                guard case .damaged(let path, _) = error else {
+                guard case .corrupt(let path, _) = error else {
                     Issue.record("\(error)")
                     continue
                 }

@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func answersComeBackAsTheyWere() {
-        let answers: [HandshakeAnswer] = [
+        let answers: [HandshakeResponse] = [
             .welcome(Welcome(formats: .newest, node: identity.node, clusterID: Self.cluster, epoch: 77)),
             .refusal(HandshakeRefusal(code: HandshakeRefusal.wrongNode, reason: "someone else")),
             .refusal(HandshakeRefusal(code: 200, reason: "")),
@@ -74,14 +74,14 @@ import Testing
             var writer = ByteWriter()
             answer.write(to: &writer)
             let whole = writer.array()
-            guard case .complete(let found, let consumed) = whole.withUnsafeBytes({ HandshakeAnswer.read($0) }) else {
+            guard case .complete(let found, let consumed) = whole.withUnsafeBytes({ HandshakeResponse.read($0) }) else {
                 Issue.record("\(answer) is not read")
                 continue
             }
             #expect(found == answer && consumed == whole.count)
             for count in 0..<whole.count {
                 let part = Array(whole[..<count])
-                guard case .needMore = part.withUnsafeBytes({ HandshakeAnswer.read($0) }) else {
+                guard case .needMore = part.withUnsafeBytes({ HandshakeResponse.read($0) }) else {
                     Issue.record("\(count) bytes are enough")
                     continue
                 }
@@ -90,13 +90,13 @@ import Testing
     }
 
     @Test func whoFitsIsWelcome() {
-        let welcome = HandshakeAnswer.welcome(
+        let welcome = HandshakeResponse.welcome(
             Welcome(formats: .newest, node: identity.node, clusterID: Self.cluster, epoch: 4))
         #expect(identity.answer(to: hello, epoch: 4) == welcome)
         var anyone = hello
         anyone.wanted = .none
         anyone.clusterID = UUID(high: 0, low: 0)
-        anyone.known = Formats(rawValue: 99)
+        anyone.known = FormatVersion(rawValue: 99)
         #expect(identity.answer(to: anyone, epoch: 4) == welcome)
     }
 
@@ -112,8 +112,8 @@ import Testing
         changed.wanted = NodeID(UUID(high: 0, low: 7))
         cases.append((changed, HandshakeRefusal.wrongNode, identity.node.description))
         changed = hello
-        changed.written = Formats(rawValue: 99)
-        changed.known = Formats(rawValue: 99)
+        changed.written = FormatVersion(rawValue: 99)
+        changed.known = FormatVersion(rawValue: 99)
         cases.append((changed, HandshakeRefusal.noCommonFormats, "writes formats 99"))
         changed = hello
         changed.sender = .none
@@ -136,8 +136,8 @@ import Testing
                     HandshakeRefusal(
                         code: 3,
                         reason:
-                            "The cluster writes formats \(Formats.next), but the release of the node at 10.0.0.6:7000 "
-                            + "supports only up to \(Formats.newest): start it with the release of the other nodes")))
+                            "The cluster writes formats \(FormatVersion.next), but the release of the node at 10.0.0.6:7000 "
+                            + "supports only up to \(FormatVersion.newest): start it with the release of the other nodes")))
         // Until the cluster has gone on, both releases are in it, and speak what both know.
         upgraded.written = .newest
         #expect(
@@ -147,14 +147,14 @@ import Testing
 
     @Test func anAnswerIsJudgedToo() {
         let welcome = Welcome(formats: .newest, node: NodeID(UUID(high: 0, low: 6)), clusterID: Self.cluster, epoch: 0)
-        #expect(identity.judge(welcome, wanted: welcome.node) == nil)
-        #expect(identity.judge(welcome, wanted: .none) == nil)
-        #expect(identity.judge(welcome, wanted: identity.node)?.code == HandshakeRefusal.wrongNode)
+        #expect(identity.validate(welcome, wanted: welcome.node) == nil)
+        #expect(identity.validate(welcome, wanted: .none) == nil)
+        #expect(identity.validate(welcome, wanted: identity.node)?.code == HandshakeRefusal.wrongNode)
         var changed = welcome
-        changed.formats = Formats(rawValue: 99)
-        #expect(identity.judge(changed, wanted: .none)?.code == HandshakeRefusal.noCommonFormats)
+        changed.formats = FormatVersion(rawValue: 99)
+        #expect(identity.validate(changed, wanted: .none)?.code == HandshakeRefusal.noCommonFormats)
         changed = welcome
         changed.clusterID = Self.other
-        #expect(identity.judge(changed, wanted: .none)?.code == HandshakeRefusal.otherCluster)
+        #expect(identity.validate(changed, wanted: .none)?.code == HandshakeRefusal.otherCluster)
     }
 }

@@ -105,7 +105,7 @@ import Testing
     /// What a node sent after its welcome.
     private func afterAnswer(_ bytes: [UInt8]) -> [UInt8] {
         bytes.withUnsafeBytes { all in
-            guard case .complete(_, let consumed) = HandshakeAnswer.read(all) else { return [] }
+            guard case .complete(_, let consumed) = HandshakeResponse.read(all) else { return [] }
             return [UInt8](all[consumed...])
         }
     }
@@ -147,7 +147,7 @@ import Testing
             peer.send(hello(nodes) + writer.array())
             await nodes.pause(.milliseconds(50))
             #expect(!peer.isClosed)
-            #expect(await nodes.traffic(0, with: 1, .data).counts.lateAnswers == 10)
+            #expect(await nodes.traffic(0, with: 1, .data).counts.lateResponses == 10)
         }
     }
 

@@ -244,7 +244,7 @@ final class CountingHandler: RequestHandler, @unchecked Sendable {
     var shards: [ShardMessages] = []
     private(set) var count = 0
 
-    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace) {
+    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress) {
         count += 1
         guard let link = shards[Int(reply.loopIndex)].beginReply(reply) else { return }
         link.output.writeZeros(10_000)

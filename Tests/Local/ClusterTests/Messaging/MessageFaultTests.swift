@@ -14,7 +14,7 @@ import Testing
         return holding
     }
 
-    private func answer(_ nodes: MessageWorld, _ index: Int, _ place: ReplyPlace, _ body: [UInt8]) async -> Bool {
+    private func answer(_ nodes: MessageWorld, _ index: Int, _ place: ReplyAddress, _ body: [UInt8]) async -> Bool {
         let shard = nodes.services[index].shards[Int(place.loopIndex)]
         return await nodes.onLoop(index, shard) { shard in
             guard let link = shard.beginReply(place) else { return false }
@@ -78,7 +78,7 @@ import Testing
             await nodes.pause(.milliseconds(200))
             #expect(await answer(nodes, 1, holding.places[1], [2]) == false)
             let counts = await nodes.traffic(0, with: 1, .data).counts
-            #expect(counts.lateAnswers == 1 && counts.timedOutRequests == 2)
+            #expect(counts.lateResponses == 1 && counts.timedOutRequests == 2)
             #expect(await nodes.traffic(1, with: 0, .data).counts.expiredOutgoing == 1)
             // An answer that is given twice is dropped, and so is one after it.
             _ = await nodes.send(from: 0, to: 1, [], tag: 3, collector)

@@ -45,7 +45,7 @@ import Testing
                     var offset = 0
                     while offset < payload.count {
                         guard let header = MessageHeader(payload, at: offset) else {
-                            fault = .damagedMessage
+                            fault = .corruptMessage
                             break reading
                         }
                         let end = offset + header.messageByteCount
@@ -132,12 +132,12 @@ import Testing
     @Test func headersThatNoWriterMakesAreRefused() {
         #expect(Self.read(forged([], uncompressed: 0)).fault == .empty)
         let bomb = forged([0, 0, 0], uncompressed: 1 << 20)
-        #expect(Self.read(bomb).fault == .damagedCompression)
+        #expect(Self.read(bomb).fault == .corruptCompression)
         let huge = forged([1], uncompressed: 0, length: 1 << 30)
         #expect(Self.read(huge).fault == .tooLarge(byteCount: 1 << 30, limit: 1 << 20))
         let hidden = forged([1, 2, 3, 4], uncompressed: 1 << 30)
         #expect(Self.read(hidden).fault == .tooLarge(byteCount: 1 << 30, limit: 1 << 20))
-        #expect(Self.read(forged(Array(repeating: 0, count: 40), uncompressed: 0)).fault == .damagedMessage)
+        #expect(Self.read(forged(Array(repeating: 0, count: 40), uncompressed: 0)).fault == .corruptMessage)
     }
 
     @Test func messagesThatNoWriterMakesAreRefused() {
@@ -146,10 +146,10 @@ import Testing
         for (place, value) in [(0, UInt8(1)), (3, 200), (3, 31), (5, 2), (5, 6), (5, 8), (6, 1), (7, 1)] {
             var damaged = good
             damaged[place] = value
-            #expect(Self.read(forged(damaged, uncompressed: 0)).fault == .damagedMessage, "byte \(place)")
+            #expect(Self.read(forged(damaged, uncompressed: 0)).fault == .corruptMessage, "byte \(place)")
         }
-        #expect(Self.read(forged(Array(good.dropLast()), uncompressed: 0)).fault == .damagedMessage)
-        #expect(Self.read(forged(good + [0], uncompressed: 0)).fault == .damagedMessage)
+        #expect(Self.read(forged(Array(good.dropLast()), uncompressed: 0)).fault == .corruptMessage)
+        #expect(Self.read(forged(good + [0], uncompressed: 0)).fault == .corruptMessage)
     }
 
     @Test(arguments: 0..<20)

@@ -183,7 +183,7 @@ final class EchoHandler: RequestHandler {
         self.shard = shard
     }
 
-    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace) {
+    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress) {
         guard let link = shard.beginReply(reply) else { return }
         link.output.write(body)
         link.end()
@@ -194,10 +194,10 @@ final class EchoHandler: RequestHandler {
 ///
 /// `Sendable` is unchecked because a world is used by one thread at a time.
 final class HoldingHandler: RequestHandler, @unchecked Sendable {
-    private(set) var places: [ReplyPlace] = []
+    private(set) var places: [ReplyAddress] = []
     private(set) var bodies: [[UInt8]] = []
 
-    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace) {
+    func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress) {
         places.append(reply)
         bodies.append([UInt8](copying: body))
     }

@@ -15,7 +15,7 @@ import Testing
             self.index = index
         }
 
-        func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace) {
+        func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress) {
             let bytes = [UInt8](copying: body)
             #expect(node == MessageWorld.id(0))
             guard bytes[0] == index else {

@@ -95,8 +95,8 @@ import Testing
         let reached = try before.applying(try MetadataCodec.decodeEdit(MetadataCodec.encode(edit)))
         after.epoch = before.epoch + 1
         #expect(reached == after)
-        #expect(reached.schema.table("one", "t")?.isUntouched(table) == true)
-        #expect(reached.schema.table("one", "added")?.isUntouched(table) == false)
+        #expect(reached.schema.table("one", "t")?.isIdentical(table) == true)
+        #expect(reached.schema.table("one", "added")?.isIdentical(table) == false)
 
         schema.keyspaces["one"]?.tables["added"] = nil
         var last: ClusterMetadata = reached

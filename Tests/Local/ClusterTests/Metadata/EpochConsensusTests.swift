@@ -63,7 +63,7 @@ import Testing
         #expect(asked == [.accept(accepted, by: [node(1), node(2), node(3)])])
         // A late promise is no acceptance.
         #expect(proposal.received(.answer(.promised(nil)), from: node(2), asked: .preparing) == [])
-        #expect(proposal.received(.silence, from: node(2), asked: .preparing) == [])
+        #expect(proposal.received(.noResponse, from: node(2), asked: .preparing) == [])
         #expect(proposal.received(.answer(.accepted), from: node(2), asked: .accepting) == [])
         let ended = proposal.received(.answer(.accepted), from: node(1), asked: .accepting)
         #expect(ended == [.end(.chosen(edit("mine")))])
@@ -103,13 +103,13 @@ import Testing
     @Test func aMinorityEndsTheAttempt() {
         var proposal: EpochProposal = proposal()
         _ = proposal.received(.answer(.promised(nil)), from: node(1), asked: .preparing)
-        #expect(proposal.received(.silence, from: node(2), asked: .preparing) == [])
-        let ended = proposal.received(.silence, from: node(3), asked: .preparing)
+        #expect(proposal.received(.noResponse, from: node(2), asked: .preparing) == [])
+        let ended = proposal.received(.noResponse, from: node(3), asked: .preparing)
         #expect(ended == [.end(.noMajority(reachable: 1, needed: 2))])
         var later: EpochProposal = self.proposal()
         for number in 1...2 { _ = later.received(.answer(.promised(nil)), from: node(number), asked: .preparing) }
-        _ = later.received(.silence, from: node(2), asked: .accepting)
-        let uncertain = later.received(.silence, from: node(3), asked: .accepting)
+        _ = later.received(.noResponse, from: node(2), asked: .accepting)
+        let uncertain = later.received(.noResponse, from: node(3), asked: .accepting)
         #expect(later.hasAskedToAccept && !proposal.hasAskedToAccept)
         #expect(uncertain == [.end(.noMajority(reachable: 2, needed: 2))])
     }

@@ -35,7 +35,7 @@ private struct EpochModel {
     private enum Message {
         case prepare(MetadataBallot, epoch: UInt64)
         case accept(AcceptedEdit)
-        case reply(EpochAcceptor.Answer, asked: EpochProposal.Phase, ballot: MetadataBallot)
+        case reply(EpochAcceptor.VoteResponse, asked: EpochProposal.Phase, ballot: MetadataBallot)
         case commit(MetadataEdit)
     }
 

@@ -33,10 +33,10 @@ final class MetadataHarness: @unchecked Sendable {
         }
         settings.voteTimeout = .milliseconds(100)
         settings.fetchTimeout = .milliseconds(300)
-        settings.commitPatience = .milliseconds(50)
-        settings.foundingPatience = .milliseconds(400)
-        settings.namePatience = .milliseconds(200)
-        settings.newsPatience = .milliseconds(400)
+        settings.commitTimeout = .milliseconds(50)
+        settings.foundingTimeout = .milliseconds(400)
+        settings.unresolvedSeedTimeout = .milliseconds(200)
+        settings.catchUpTimeout = .milliseconds(400)
         settings.seedTimeout = .milliseconds(50)
         settings.rankDelay = .milliseconds(50)
     }

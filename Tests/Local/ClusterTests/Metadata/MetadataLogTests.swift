@@ -395,7 +395,7 @@ import Testing
                 }
                 Issue.record("\(name) was read")
             } catch {
-                guard case .damaged(let damaged, _)? = error as? MetadataError else {
+                guard case .corrupt(let damaged, _)? = error as? MetadataError else {
                     Issue.record("\(error)")
                     continue
                 }

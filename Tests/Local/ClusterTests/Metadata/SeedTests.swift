@@ -94,8 +94,8 @@ import Testing
 
     @Test func whoIsToFoundAClusterDoesSoAtOnceUnlessASeedHasOne() throws {
         let harness = MetadataHarness(seed: 7, machineCount: 3)
-        harness.settings.foundingPatience = .seconds(1_000)
-        harness.settings.founding = .atOnce
+        harness.settings.foundingTimeout = .seconds(1_000)
+        harness.settings.founding = .immediately
         try harness.run {
             let founded = try await harness.start(0, seeds: harness.seeds, timeout: .seconds(3))
             let joined = try await harness.start(2, seeds: harness.seeds, timeout: .seconds(3))
@@ -111,8 +111,8 @@ import Testing
                 rack: "r1", tokens: [Token(1)], state: .normal, releaseVersion: "1")
             return ClusterMetadata(founder: member, clusterID: UUID(high: 9, low: number), clusterName: "test")
         }
-        #expect(lone(2).givesWay(to: lone(1)))
-        #expect(!lone(1).givesWay(to: lone(2)))
-        #expect(!lone(1).givesWay(to: lone(1)))
+        #expect(lone(2).yields(to: lone(1)))
+        #expect(!lone(1).yields(to: lone(2)))
+        #expect(!lone(1).yields(to: lone(1)))
     }
 }

@@ -8,25 +8,25 @@ import Testing
     private static let now: Int64 = 1_704_067_200_000_000
 
     /// The standing of a node among others that are so many milliseconds ahead of it; answers take one millisecond.
-    private static func standing(_ ahead: [Int], unheard: Int = 0) -> ClockStanding {
+    private static func standing(_ ahead: [Int], unheard: Int = 0) -> ClockSkew {
         var differences = ClockDifferences()
-        differences.setOthers((1...(ahead.count + unheard)).map(node))
+        differences.setPeers((1...(ahead.count + unheard)).map(node))
         for (index, milliseconds) in ahead.enumerated() {
             let clock: Int64 = now + 500 + Int64(milliseconds) * 1_000
-            differences.heard(node(index + 1), clock: clock, asked: 0, answered: 1_000)
+            differences.record(node(index + 1), clock: clock, asked: 0, answered: 1_000)
         }
-        return differences.standing(wall: now + 1_000, monotonic: 1_000)
+        return differences.skew(wall: now + 1_000, monotonic: 1_000)
     }
 
     @Test func clocksThatAgreeAsFarAsAnybodyCanTellAreLeftAlone() {
-        #expect(Self.standing([0, 0]) == ClockStanding())
+        #expect(Self.standing([0, 0]) == ClockSkew())
     }
 
     @Test func aNodeThatMostOthersAreFarFromIsWrong() {
         let standing = Self.standing([-600_000, -600_000])
         #expect(standing.isFarOff)
         #expect(standing.fault == "clock is 9 minutes ahead")
-        #expect(standing.others.count == 2)
+        #expect(standing.skewedPeers.count == 2)
     }
 
     @Test(arguments: [[600_000], [600_000, 0], [600_000, -600_000]])
@@ -34,7 +34,7 @@ import Testing
         let standing = Self.standing(ahead)
         #expect(!standing.isFarOff)
         #expect(standing.fault == nil)
-        #expect(!standing.others.isEmpty)
+        #expect(!standing.skewedPeers.isEmpty)
         #expect(standing.correctionMicroseconds == 0)
     }
 
@@ -52,19 +52,19 @@ import Testing
 
     @Test func aWallClockThatIsSetHereShowsAtOnce() {
         var differences = ClockDifferences()
-        differences.setOthers([Self.node(1), Self.node(2)])
-        for number in 1...2 { differences.heard(Self.node(number), clock: Self.now, asked: 0, answered: 100) }
-        #expect(!differences.standing(wall: Self.now, monotonic: 50).isFarOff)
-        #expect(differences.standing(wall: Self.now + 5_000_000, monotonic: 50).isFarOff)
+        differences.setPeers([Self.node(1), Self.node(2)])
+        for number in 1...2 { differences.record(Self.node(number), clock: Self.now, asked: 0, answered: 100) }
+        #expect(!differences.skew(wall: Self.now, monotonic: 50).isFarOff)
+        #expect(differences.skew(wall: Self.now + 5_000_000, monotonic: 50).isFarOff)
     }
 
     @Test func aClockThatWasSetElsewhereIsBelievedWithItsNextAnswer() {
         var differences = ClockDifferences()
-        differences.setOthers([Self.node(1)])
-        differences.heard(Self.node(1), clock: Self.now, asked: 0, answered: 100)
-        differences.heard(Self.node(1), clock: Self.now + 9_000_000, asked: 1_000_000, answered: 1_000_100)
-        let standing = differences.standing(wall: Self.now + 1_000_000, monotonic: 1_000_000)
-        #expect(standing.others.map(\.aheadMicroseconds) == [7_999_900])
+        differences.setPeers([Self.node(1)])
+        differences.record(Self.node(1), clock: Self.now, asked: 0, answered: 100)
+        differences.record(Self.node(1), clock: Self.now + 9_000_000, asked: 1_000_000, answered: 1_000_100)
+        let standing = differences.skew(wall: Self.now + 1_000_000, monotonic: 1_000_000)
+        #expect(standing.skewedPeers.map(\.aheadMicroseconds) == [7_999_900])
     }
 
     @Test(arguments: [
@@ -72,6 +72,6 @@ import Testing
         (7_200_000_000, "2 hours ahead"), (-259_200_000_000, "3 days behind"),
     ])
     func differencesAreSaidInWords(ahead: Int, words: String) {
-        #expect(ClockStanding.words(Int64(ahead)) == words)
+        #expect(ClockSkew.describeOffset(Int64(ahead)) == words)
     }
 }

@@ -26,14 +26,14 @@ import Testing
     @Test(arguments: [Int64(86_400_000_000), -86_400_000_000])
     func theAgreedTimeFollowsAJumpOnlyIfTheOthersDo(jump: Int64) {
         let before: Int64 = now
-        clock.take(ClockStanding())
+        clock.apply(ClockSkew())
         machine.time.jump(byMicroseconds: jump)
         #expect(clock.agreed == before)
-        var standing: ClockStanding = ClockStanding()
+        var standing: ClockSkew = ClockSkew()
         (standing.isFarOff, standing.aheadMicroseconds) = (true, jump)
-        clock.take(standing)
+        clock.apply(standing)
         #expect(clock.agreed == before)
-        clock.take(ClockStanding())
+        clock.apply(ClockSkew())
         #expect(clock.agreed == before + jump)
     }
 

@@ -135,7 +135,7 @@ enum LogFixture {
         machine.crash()
         let second: Host = machine.restart()
         let outcome = try world.run { try await LogFixture.replay(options, second, witness) }
-        #expect(outcome.damages.isEmpty && witness.replayed[10] == 1 && witness.replayed[11] == 1)
+        #expect(outcome.corruptions.isEmpty && witness.replayed[10] == 1 && witness.replayed[11] == 1)
     }
 
     @Test func writersWhoAreFasterThanSegmentsAreMadeDoNotKeepTheLogFromAskingForFlushes() throws {
@@ -224,7 +224,7 @@ enum LogFixture {
             machine.disk.crashAfterOperation = nil
             let second: Host = machine.restart()
             let outcome: LogReplay.Outcome = try world.run { try await LogFixture.replay(options, second, witness) }
-            #expect(outcome.damages.isEmpty, "seed \(seed)")
+            #expect(outcome.corruptions.isEmpty, "seed \(seed)")
             #expect(witness.replayed.values.allSatisfy { $0 == 1 } && witness.isReplayOrdered, "seed \(seed)")
             let forgotten: Set<UInt64> = witness.synced.subtracting(witness.replayed.keys)
             #expect(forgotten.isEmpty, "seed \(seed)")

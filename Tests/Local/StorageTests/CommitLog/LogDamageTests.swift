@@ -91,7 +91,7 @@ import Testing
             _ = try replay(sync, policy: .stop) { disk, _ in try await disk.remove(missing) }
         }
         let (outcome, witness) = try replay(sync, policy: .ignore) { disk, _ in try await disk.remove(missing) }
-        #expect(outcome.damages == [.damaged(file: missing, offset: 0, reason: "it is missing")])
+        #expect(outcome.corruptions == [.damaged(file: missing, offset: 0, reason: "it is missing")])
         #expect(witness.replayed.count > 500 && witness.replayed.count < 900)
     }
 
@@ -129,6 +129,6 @@ import Testing
         }
         #expect(witness.replayed.count == 30)
         // Nothing says that no chunk followed.
-        #expect(outcome.damages.count == 1)
+        #expect(outcome.corruptions.count == 1)
     }
 }

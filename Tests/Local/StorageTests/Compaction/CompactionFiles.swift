@@ -27,8 +27,8 @@ enum CompactionFiles {
         sizes.enumerated().map { file(UInt64($0.offset + 1), $0.element) }
     }
 
-    static func scene(now: Int64 = 0, grace: Int64 = 0, flush mebibytes: Int = 1) -> CompactionScene {
-        var scene = CompactionScene()
+    static func scene(now: Int64 = 0, grace: Int64 = 0, flush mebibytes: Int = 1) -> CompactionContext {
+        var scene = CompactionContext()
         scene.nowSeconds = now
         scene.grace = GracePeriod(seconds: grace)
         scene.flushByteCount = mebibytes * mebibyte

@@ -89,9 +89,9 @@ import Testing
         private mutating func search(_ key: [UInt8]) {
             guard let table = test.engine.shards[0].table(EngineChange.table) else { return }
             let row = UInt8.random(in: 0..<200, using: &random)
-            let place = DeadRows.Place(
+            let place = DeadRows.ScanOrigin(
                 token: Token(ofKey: key.span.bytes), key: key, clustering: EngineChange.clustering(row))
-            if table.dead.suspect(place) { table.searchDeadRows() }
+            if table.dead.enqueueScan(place) { table.searchDeadRows() }
         }
 
         private mutating func slices() -> (slices: [ClusteringSlice], rows: [Range<UInt8>]) {

@@ -41,7 +41,7 @@ import Testing
                 if let line = EngineUnderTest.text(cursor.row, now: now) {
                     found.lines.append("\(cursor.clustering[1] &- 1) \(line)")
                 } else if passes,
-                    let passage = cursor.passDead(
+                    let passage = cursor.skipDeadRows(
                         at: now, comparison: graceStart.map { DeadComparison(graceStart: $0, slices: command.slices) })
                 {
                     found.sum += passage.sum

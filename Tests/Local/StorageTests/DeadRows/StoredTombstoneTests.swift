@@ -30,17 +30,17 @@ import Testing
             var found: [StoredTombstones] = try await stored()
             #expect(found.map(\.count) == [2])
             #expect(found.first?.oldestSeconds == start + 20)
-            #expect(found.first?.hidesOthers == true)
-            #expect(found.first?.meetsDamage == false)
+            #expect(found.first?.mayShadowOtherData == true)
+            #expect(found.first?.overlapsIncompleteRange == false)
 
             try await test.engine.compact(table: EngineChange.table)
             found = try await stored()
             #expect(found.map(\.count) == [2], "they are within their grace")
-            #expect(found.first?.hidesOthers == false)
+            #expect(found.first?.mayShadowOtherData == false)
 
             // Something late that a tombstone hides is in memory only.
             try await write(2, isDeleted: false, at: 5)
-            #expect(try await stored().first?.hidesOthers == true)
+            #expect(try await stored().first?.mayShadowOtherData == true)
         }
     }
 }

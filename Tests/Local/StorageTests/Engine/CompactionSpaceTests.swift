@@ -29,7 +29,7 @@ import Testing
             ]
             let test = try await EngineUnderTest.open(options, host: host, tables: [definition])
             let table = try #require(test.engine.shards[0].table(EngineChange.table))
-            try await test.engine.setCompactedByItself(false, tables: [EngineChange.table])
+            try await test.engine.setAutoCompactionEnabled(false, tables: [EngineChange.table])
             for _ in 0..<2 {
                 let older = table.sstables.map(\.generation)
                 for _ in 0..<Self.keyCount { try await test.write(Self.insert(Self.key(host))) }
@@ -94,12 +94,12 @@ import Testing
             let generations = table.sstables.map(\.generation)
             disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) * 8 / 7
             if isInterrupted {
-                await table.mergeGate.enter()
-                let waiter = test.host.background.run("wait", on: table.shard.loop) { await table.mergeGate.enter() }
+                await table.compactionLock.lockExclusive()
+                let waiter = test.host.background.run("wait", on: table.shard.loop) { await table.compactionLock.lockExclusive() }
                 let isDone = try await table.shard.maintenance.compactor.compact(
                     generations, of: table, isPatient: true)
                 #expect(!isDone)
-                table.mergeGate.leave()
+                table.compactionLock.unlockExclusive()
                 await waiter.wait()
             }
             try await table.shard.maintenance.compactor.compact(generations, of: table)

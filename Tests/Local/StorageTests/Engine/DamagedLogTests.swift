@@ -61,10 +61,10 @@ import Testing
     @Test(arguments: [true, false])
     func whatALogHasLostIsNotTakenForAbsentUntilOthersHaveBroughtItBack(isBitFlipped: Bool) throws {
         let (world, machine, first): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in
-            if isBitFlipped { disk.flipBit(1, ofByte: 4_500, in: path) } else { disk.wearOut(4_096..<8_192, in: path) }
+            if isBitFlipped { disk.flipBit(1, ofByte: 4_500, in: path) } else { disk.markUnreadable(4_096..<8_192, in: path) }
         }
         try world.run(on: first.loops[0]) {
-            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: first, logLoss: .mended)
+            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: first, logLoss: .healable)
             let counted: (found: Int, failed: Int) = try await DamagedLogTests.count(test)
             #expect(counted == (0, 100))
         }
@@ -74,9 +74,9 @@ import Testing
         try world.run(on: second.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: second)
             try await second.time.sleep(for: .seconds(1))
-            let file: SetAsideFile = try #require(test.engine.health.setAside.first)
+            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
             #expect(file.lost == TokenRanges([test.engine.shards[0].tokens]))
-            try await test.engine.mend(file) { (_, _) throws(StorageError) in
+            try await test.engine.heal(file) { (_, _) throws(StorageError) in
                 for key in 0..<UInt8(50) { try await test.write(DamagedLogTests.insert(key)) }
                 return HealingProof()
             }
@@ -91,18 +91,18 @@ import Testing
     @Test func aLossIsRecordedInRangesThatAreStillBeingFilled() throws {
         let (world, _, host) = try world(isFilling: true) { disk, path in disk.flipBit(1, ofByte: 4_500, in: path) }
         try world.run(on: host.loops[0]) {
-            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .mended)
+            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .healable)
             try await host.time.sleep(for: .seconds(1))
             #expect(Set(test.engine.health.setAside.map { $0.gainedSeconds == nil }) == [true, false])
         }
     }
 
     @Test func ignoringTheDamageLeavesReplicatedTablesIncomplete() throws {
-        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in disk.vanish(path) }
+        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in disk.deleteFile(path) }
         try world.run(on: host.loops[0]) {
             var options: StorageOptions = DamagedLogTests.options
             options.commitFailurePolicy = .ignore
-            let test = try await EngineUnderTest.open(options, host: host, logLoss: .mended)
+            let test = try await EngineUnderTest.open(options, host: host, logLoss: .healable)
             let counted: (found: Int, failed: Int) = try await DamagedLogTests.count(test)
             #expect(counted == (0, 100))
             #expect(test.engine.health.incompleteTables == ["ks.t"])
@@ -112,18 +112,18 @@ import Testing
     @Test(arguments: [0, 100, 4_096, 9_000]) func aSegmentThatIsCutShortIsALoss(byteCount: Int) throws {
         let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in
             let start: [UInt8] = Array(disk.contents(of: path)?.prefix(byteCount) ?? [])
-            disk.vanish(path)
-            disk.plant(start, at: path)
+            disk.deleteFile(path)
+            disk.putFile(start, at: path)
         }
         try world.run(on: host.loops[0]) {
-            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .mended)
+            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .healable)
             #expect(test.engine.health.incompleteTables == ["ks.t"])
         }
     }
 
     @Test func whatNobodyElseHasIsForAnOperatorToGiveUp() throws {
         let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in
-            disk.wearOut(4_096..<8_192, in: path)
+            disk.markUnreadable(4_096..<8_192, in: path)
         }
         try world.run(on: host.loops[0]) {
             do {

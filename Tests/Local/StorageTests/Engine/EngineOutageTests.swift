@@ -111,7 +111,7 @@ import Testing
             }
             let table: TableStore = try #require(shard.table(EngineChange.table))
             #expect(flushCount > 1 && table.sstables.count == 4 + flushCount)
-            #expect(shard.maintenance.scheduler.mergers.isEmpty && table.counters.compactionCount == 0)
+            #expect(shard.maintenance.scheduler.runningCompactions.isEmpty && table.counters.compactionCount == 0)
         }
     }
 
@@ -142,15 +142,15 @@ import Testing
                 Issue.record("refused with \(String(describing: refusal))")
                 return
             }
-            #expect(engine.health.refusal == refusal)
+            #expect(engine.health.writeRejection == refusal)
             #expect(engine.health.count(of: .flush) > 0)
             machine.disk.faults.failureProbability = 0
             try await host.time.sleep(for: .seconds(3))
-            #expect(engine.health.refusal == nil)
+            #expect(engine.health.writeRejection == nil)
             _ = try shard.apply(EngineOutageTests.insert(1).encoded().span.bytes, to: table)
         }
-        #expect(witness.events.contains { if case .writesRefused(.outOfSpace) = $0 { true } else { false } })
-        #expect(witness.events.contains(.writesTaken))
+        #expect(witness.events.contains { if case .writesRejected(.outOfSpace) = $0 { true } else { false } })
+        #expect(witness.events.contains(.writesAccepted))
     }
 
     @Test func mergesWhoseManifestCannotBeWrittenLeaveNothingBehind() throws {
@@ -195,7 +195,7 @@ import Testing
         try world.run(on: host.loops[0]) { [host] in
             let test = try await EngineUnderTest.open(options, host: host)
             #expect(try await test.visible(now: host.time.wallSeconds).count == 400)
-            guard case .outOfSpace? = test.engine.health.refusal else {
+            guard case .outOfSpace? = test.engine.health.writeRejection else {
                 Issue.record("writes are taken on a full disk")
                 return
             }
@@ -209,7 +209,7 @@ import Testing
             #expect(try await test.visible(now: host.time.wallSeconds).count == 400)
             machine.disk.faults.capacityByteCount = nil
             try await host.time.sleep(for: .seconds(5))
-            #expect(test.engine.health.refusal == nil)
+            #expect(test.engine.health.writeRejection == nil)
             #expect(!test.engine.shards[0].keepsReplayed)
             #expect(try await test.engine.statistics(of: EngineChange.table).memtableByteCount == 0)
             for key in 400..<410 { try await test.write(EngineOutageTests.insert(key)) }
@@ -260,7 +260,7 @@ import Testing
         let frozen: StorageOptions = options
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(frozen, host: host, tables: tables)
-            try await test.engine.setCompactedByItself(false, tables: [EngineChange.table])
+            try await test.engine.setAutoCompactionEnabled(false, tables: [EngineChange.table])
             for _ in 0..<2 {
                 for key in 0..<3_000 { try await test.write(EngineOutageTests.insert(key)) }
                 try await test.engine.flush()

@@ -10,7 +10,7 @@ import Testing
 @Suite struct IncarnationTests {
     private static var recreated: TableDefinition {
         var table: TableDefinition = EngineChange.definition
-        table.options.noteRecreation(epoch: 9, atMicroseconds: 1_234)
+        table.options.recordRecreation(epoch: 9, atMicroseconds: 1_234)
         return table
     }
 

@@ -61,7 +61,7 @@ import Testing
         var bytes: [UInt8] = writer.array()
         bytes[0] = 1
         let old = try SSTableStatistics(bytes.span.bytes)
-        #expect(old.formVersion == 1 && old.partitionByteCounts.isEmpty && old.generation == 3)
+        #expect(old.encodingVersion == 1 && old.partitionByteCounts.isEmpty && old.generation == 3)
         bytes[0] = 3
         #expect(throws: DecodingError.self) { _ = try SSTableStatistics(bytes.span.bytes) }
     }
@@ -178,7 +178,7 @@ import Testing
         }
         #expect(snapshots.map(\.name) == ["one", "two"])
         #expect(snapshots.allSatisfy { $0.tableID == MaintenanceTests.table && $0.byteCount > 0 })
-        #expect(snapshots[0].ownByteCount > snapshots[1].ownByteCount)
+        #expect(snapshots[0].exclusiveByteCount > snapshots[1].exclusiveByteCount)
         #expect(snapshots[0].expiresMilliseconds == snapshots[0].createdMilliseconds + 5_000)
         #expect(snapshots[1].expiresMilliseconds == nil)
         #expect(Set(files).isSuperset(of: ["manifest.json", "schema.cql"]))
@@ -196,9 +196,9 @@ import Testing
             if isElsewhere {
                 for (index, file) in files.enumerated() {
                     files[index] = "/backup/\(index).sst"
-                    machine.disk.plant(try #require(machine.disk.contents(of: file)), at: files[index])
+                    machine.disk.putFile(try #require(machine.disk.contents(of: file)), at: files[index])
                 }
-                machine.disk.faults.foreignFolder = "/backup"
+                machine.disk.faults.crossDeviceDirectory = "/backup"
             }
             try await test.engine.importFiles(files, into: MaintenanceTests.table, verifies: true)
             #expect(machine.disk.files(under: "/var/data/import").isEmpty)
@@ -239,7 +239,7 @@ import Testing
     }
 
     @Test(arguments: ["", ".", "..", "a/b", "a b", "\u{7F}"]) func namesThatLeadElsewhereAreRefused(name: String) {
-        #expect(!Snapshot.isName(name))
-        #expect(Snapshot.isName("back-up_1.é"))
+        #expect(!Snapshot.isValidName(name))
+        #expect(Snapshot.isValidName("back-up_1.é"))
     }
 }

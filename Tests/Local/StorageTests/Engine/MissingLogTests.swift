@@ -62,7 +62,7 @@ import Testing
     @Test func segmentsThatAreGoneAreNoticed() throws {
         try run(closes: false) { machine, host in
             for path in machine.disk.files() where path.contains("commitlog-") && path.hasSuffix(".log") {
-                machine.disk.vanish(path)
+                machine.disk.deleteFile(path)
             }
             await #expect(throws: StorageError.self) {
                 _ = try await MissingLogTests.count(MissingLogTests.options(), host)

@@ -63,7 +63,7 @@ import Testing
             }
         }
         try node.run { test in
-            #expect(test.engine.openingNotes.isEmpty)
+            #expect(test.engine.startupMessages.isEmpty)
             let counts: [Int] = try await MutationGroupTests.counts(test)
             #expect(counts == [200, 1])
         }

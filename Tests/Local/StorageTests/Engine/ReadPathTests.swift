@@ -191,8 +191,8 @@ import Testing
             rowCount += 1
             return try cursor.nextRow()
         }
-        func passRows(before bound: [UInt8]) { cursor.passRows(before: bound) }
-        func passRows(from bound: [UInt8]) { cursor.passRows(from: bound) }
+        func skipRows(before bound: [UInt8]) { cursor.skipRows(before: bound) }
+        func skipRows(from bound: [UInt8]) { cursor.skipRows(from: bound) }
         func load() async throws(StorageError) {}
     }
 

@@ -77,10 +77,10 @@ import Testing
         try node.run { test in
             try await RecoverableDropTests.drop(test, .cleanup)
             try await test.engine.snapshot(named: "cleanup-mine", lasting: 60_000)
-            try await test.engine.makeRoom()
+            try await test.engine.reclaimDiskSpace()
             #expect(try await test.engine.snapshots().count == 2)
             disk.faults.capacityByteCount = disk.usedByteCount + (1 << 20)
-            try await test.engine.makeRoom()
+            try await test.engine.reclaimDiskSpace()
             #expect(try await test.engine.snapshots().map(\.name) == ["cleanup-mine"])
         }
     }
@@ -123,7 +123,7 @@ import Testing
         try node.run { test in
             let keys: [UInt8] = try await test.liveKeys()
             #expect(keys.isEmpty)
-            #expect(test.engine.openingNotes.contains { $0.contains("/var/log/orphaned-") })
+            #expect(test.engine.startupMessages.contains { $0.contains("/var/log/orphaned-") })
         }
         #expect(node.machine.disk.files().contains { $0.hasPrefix("/var/log/orphaned-") })
         try node.run { _ in }
@@ -192,7 +192,7 @@ import Testing
                 try await test.engine.flush()
                 #expect(test.engine.health.count(of: .backup) == 0)
             }
-            for (path, bytes) in manifests { disk.plant(bytes, at: path) }
+            for (path, bytes) in manifests { disk.putFile(bytes, at: path) }
         }
         #expect(disk.files(under: "/var/data/backups").count >= 3)
     }

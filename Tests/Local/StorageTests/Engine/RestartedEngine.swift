@@ -13,7 +13,7 @@ struct RestartedEngine {
     let machine: SimulatedMachine
     var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
     var tables: [TableDefinition] = [EngineChange.definition]
-    var logLoss: LogLoss = .mended
+    var logLoss: LogLoss = .healable
 
     init() {
         machine = world.makeHost(name: "a")

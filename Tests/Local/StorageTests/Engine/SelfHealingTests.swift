@@ -10,8 +10,8 @@ import Testing
 @Suite struct SelfHealingTests {
     /// Heals with replicas that have nothing, and that were last repaired at a given second.
     private static func heal(_ test: EngineUnderTest, repairedAt seconds: Int64?) async throws {
-        let file: SetAsideFile = try #require(test.engine.health.setAside.first)
-        try await test.engine.mend(file) { (lost, _) throws(StorageError) in
+        let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+        try await test.engine.heal(file) { (lost, _) throws(StorageError) in
             guard let seconds else { return HealingProof() }
             return HealingProof(runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) })
         }
@@ -38,7 +38,7 @@ import Testing
                 .filter { $0.table.statistics.tombstoneCount == 0 }.map(\.table.path)
             #expect(try await test.engine.compact(files: paths).isEmpty)
         }
-        node.machine.disk.vanish(node.sstables[compacts ? 0 : 1])
+        node.machine.disk.deleteFile(node.sstables[compacts ? 0 : 1])
         return start + 50
     }
 
@@ -86,7 +86,7 @@ import Testing
             try await test.host.time.sleep(for: .seconds(100))
             try await test.write(0..<10, at: 5)
         }
-        node.machine.disk.vanish(node.sstables[1])
+        node.machine.disk.deleteFile(node.sstables[1])
         try node.run { test in
             try await SelfHealingTests.heal(test, repairedAt: start + 50)
             #expect(try await test.liveKeys().isEmpty)
@@ -103,7 +103,7 @@ import Testing
             try await test.host.time.sleep(for: .seconds(100))
             try await test.write(0..<10, .deleteRow(row: 1))
         }
-        node.machine.disk.vanish(node.sstables[1])
+        node.machine.disk.deleteFile(node.sstables[1])
         try node.run { test in
             try await SelfHealingTests.heal(test, repairedAt: start + 50)
             #expect(try await test.liveKeys().isEmpty)
@@ -131,7 +131,7 @@ import Testing
             try await test.engine.flush()
             try await test.write(10..<20)
         }
-        node.machine.disk.vanish(node.sstables[1])
+        node.machine.disk.deleteFile(node.sstables[1])
         try node.run { test in
             try await SelfHealingTests.heal(test, repairedAt: test.host.time.wallSeconds + 10)
             #expect(try await test.liveKeys() == Array(0..<10))
@@ -142,10 +142,10 @@ import Testing
     @Test func deletedRowsFromAnIncompleteReplicaDoNotComeBack() throws {
         let node = RestartedEngine()
         try node.run { test in try await test.write(0..<10, at: 5) }
-        node.machine.disk.vanish(node.sstables[0])
+        node.machine.disk.deleteFile(node.sstables[0])
         try node.run { test in
-            let file: SetAsideFile = try #require(test.engine.health.setAside.first)
-            try await test.engine.mend(file) { (lost, sources) throws(StorageError) in
+            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+            try await test.engine.heal(file) { (lost, sources) throws(StorageError) in
                 try await test.write(0..<10, at: 5)
                 // The incomplete replica has lost the tombstones of these, and the complete one has purged them.
                 if sources == .allReplicas { try await test.write(10..<20, at: 5) }
@@ -165,15 +165,15 @@ import Testing
         try node.run { test in try await test.write(0..<10) }
         let path: String = node.sstables[0]
         let bytes: [UInt8] = try #require(disk.contents(of: path))
-        disk.vanish(path)
+        disk.deleteFile(path)
         try node.run { test in
             try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
         }
-        if !returnsWhileRunning { disk.plant(bytes, at: path) }
+        if !returnsWhileRunning { disk.putFile(bytes, at: path) }
         try node.run { test in
             try await test.host.time.sleep(for: .seconds(10))
-            if returnsWhileRunning { disk.plant(bytes, at: path) }
-            _ = try await test.engine.scrub(table: EngineChange.table) { _ in .waits("a replica is down") }
+            if returnsWhileRunning { disk.putFile(bytes, at: path) }
+            _ = try await test.engine.scrub(table: EngineChange.table) { _ in .pending("a replica is down") }
             #expect(test.engine.health.incompleteTables == ["ks.t"])
             try await SelfHealingTests.heal(test, repairedAt: nil)
             #expect(try await test.liveKeys() == Array(0..<10))
@@ -186,16 +186,16 @@ import Testing
         try node.run { test in try await test.write(0..<200) }
         let path: String = node.sstables[0]
         let bytes: [UInt8] = try #require(disk.contents(of: path))
-        disk.vanish(path)
+        disk.deleteFile(path)
         try node.run { test in
             try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
         }
-        disk.plant(bytes, at: path)
+        disk.putFile(bytes, at: path)
         disk.flipBit(0, ofByte: bytes.count / 4, in: path)
         try node.run { test in
             try await test.host.time.sleep(for: .seconds(10))
-            let files: [SetAsideFile] = test.engine.health.setAside
-            let returned: SetAsideFile = try #require(files.first { $0.path == path })
+            let files: [QuarantinedSSTable] = test.engine.health.setAside
+            let returned: QuarantinedSSTable = try #require(files.first { $0.path == path })
             #expect(!returned.incompleteRanges.contains(returned.tokens))
             #expect(TokenRanges(files.flatMap(\.incompleteRanges.runs)).contains(returned.tokens))
             try await SelfHealingTests.heal(test, repairedAt: nil)
@@ -210,14 +210,14 @@ import Testing
             try await test.write(0..<10)
         }
         let old: [(String, [UInt8])] = disk.files(under: "/var/data/shards-1").map { ($0, disk.contents(of: $0) ?? []) }
-        for (path, _) in old { disk.vanish(path) }
+        for (path, _) in old { disk.deleteFile(path) }
         try node.run { test in
             try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
             try await SelfHealingTests.heal(test, repairedAt: nil)
             try await test.write(10..<20)
         }
-        for path in disk.files(under: "/var/data/shards-1") { disk.vanish(path) }
-        for (path, bytes) in old { disk.plant(bytes, at: path) }
+        for path in disk.files(under: "/var/data/shards-1") { disk.deleteFile(path) }
+        for (path, bytes) in old { disk.putFile(bytes, at: path) }
         try node.run { test in #expect(test.engine.health.incompleteTables == ["ks.t"]) }
     }
 
@@ -229,7 +229,7 @@ import Testing
             if isTruncated { try await test.engine.truncate(id: EngineChange.table) }
         }
         if isTruncated { node.options.truncationTimes = [EngineChange.table: node.machine.host.time.wallMicroseconds] }
-        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.vanish(path) }
+        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.deleteFile(path) }
         try node.run { test in
             try await SelfHealingTests.heal(test, repairedAt: nil)
             #expect(try await test.liveKeys().count == (isTruncated ? 0 : 10))
@@ -245,13 +245,13 @@ import Testing
             try await test.engine.truncate(id: EngineChange.table)
         }
         node.options.truncationTimes = [EngineChange.table: node.machine.host.time.wallMicroseconds]
-        for path in disk.files(under: "/var/data/shards-1") { disk.vanish(path) }
+        for path in disk.files(under: "/var/data/shards-1") { disk.deleteFile(path) }
         let host: Host = node.machine.restart()
         try node.world.run(on: host.loops[0]) { [options = node.options, tables = node.tables] in
             var folders = ShardFolders(disk: host.disk, dataDirectory: "/var/data", health: StorageHealth())
             folders.origin = try await DataOrigin.read(in: "/var/data", host.disk)
             folders.loss = ShardLoss(
-                options: options, host: host, tables: tables, origin: folders.origin, logLoss: { _ in .mended })
+                options: options, host: host, tables: tables, origin: folders.origin, logLoss: { _ in .healable })
             _ = try await folders.open(shardCount: host.loops.count)
         }
         try node.run { test in
@@ -271,11 +271,11 @@ import Testing
             try await test.host.time.sleep(for: .seconds(5))
         }
         let old: [(String, [UInt8])] = disk.files(under: "/var/data/shards-1").map { ($0, disk.contents(of: $0) ?? []) }
-        for (path, _) in old { disk.vanish(path) }
+        for (path, _) in old { disk.deleteFile(path) }
         try node.run { test in try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3) }
         node.options.truncationTimes = [EngineChange.table: isLater ? node.machine.host.time.wallMicroseconds : before]
-        for path in disk.files(under: "/var/data/shards-1") { disk.vanish(path) }
-        for (path, bytes) in old { disk.plant(bytes, at: path) }
+        for path in disk.files(under: "/var/data/shards-1") { disk.deleteFile(path) }
+        for (path, bytes) in old { disk.putFile(bytes, at: path) }
         try node.run { test in
             try await SelfHealingTests.heal(test, repairedAt: nil)
             #expect(try await test.liveKeys().count == (isLater ? 0 : 10))
@@ -288,9 +288,9 @@ import Testing
             try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
             try await test.write(0..<10)
         }
-        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.vanish(path) }
+        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.deleteFile(path) }
         if !isFolderLeft {
-            node.machine.disk.vanish("/var/data/origin")
+            node.machine.disk.deleteFile("/var/data/origin")
             let host: Host = node.machine.restart()
             try node.world.run(on: host.loops[0]) {
                 try await host.disk.remove("/var/data/shards-1/0")

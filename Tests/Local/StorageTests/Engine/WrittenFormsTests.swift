@@ -36,21 +36,21 @@ import Testing
     /// The manifest has the sizes of the files.
     @Test(arguments: [
         (
-            SSTableForm.first,
+            SSTableFormat.first,
             [
                 "/data/shards-1/0/manifest": "cdce7ed8", "/data/shards-1/0/1.sst": "7493f153",
                 "/data/shards-1/0/1-7.idx": "7f105e1f",
             ]
         ),
         (
-            SSTableForm.packed,
+            SSTableFormat.packed,
             [
                 "/data/shards-1/0/manifest": "59682b94", "/data/shards-1/0/1.sst": "7e461ee2",
                 "/data/shards-1/0/1-7.idx": "7f105e1f",
             ]
         ),
     ])
-    func filesAreWhatOthersRead(form: SSTableForm, files: [String: String]) throws {
+    func filesAreWhatOthersRead(form: SSTableFormat, files: [String: String]) throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a", loopCount: 1)
         let found: [String: String] = try world.run(on: machine.host.loops[0]) {

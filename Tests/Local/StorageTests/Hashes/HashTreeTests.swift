@@ -7,7 +7,7 @@ import Testing
 @Suite struct HashTreeTests {
     private static let frame = HashFrame(nowSeconds: 1_000, purgeSeconds: 100)
 
-    private static func leaf(_ tokens: ClosedRange<Int64>, _ number: UInt64, _ life: LeafLife = LeafLife())
+    private static func leaf(_ tokens: ClosedRange<Int64>, _ number: UInt64, _ life: LeafValidity = LeafValidity())
         -> HashTree.Leaf
     {
         HashTree.Leaf(
@@ -47,7 +47,7 @@ import Testing
         #expect(HashTreeTests.known(tree, 0...9) == 1)
         #expect(tree.count == 2)
         // Once the whole has changed, or all of it is cut anew, its parts are kept.
-        tree.forget(Token(4))
+        tree.invalidate(Token(4))
         tree.put([HashTreeTests.leaf(3...5, 3)])
         #expect(HashTreeTests.known(tree, 3...5) == 3)
         tree.put([HashTreeTests.leaf(10...14, 4), HashTreeTests.leaf(15...19, 5)])
@@ -59,21 +59,21 @@ import Testing
     @Test func aChangeForgetsTheLeafThatItIsInAndNoOther() {
         var tree = HashTree()
         tree.put([HashTreeTests.leaf(0...9, 1), HashTreeTests.leaf(12...19, 2)])
-        tree.forget(Token(11))
+        tree.invalidate(Token(11))
         #expect(tree.count == 2)
-        tree.forget(Token(12))
+        tree.invalidate(Token(12))
         #expect(HashTreeTests.known(tree, 12...19) == nil)
         #expect(HashTreeTests.known(tree, 0...9) == 1)
-        tree.forget(Token(-5)...Token(0))
+        tree.invalidate(Token(-5)...Token(0))
         #expect(tree.count == 0)
-        #expect(tree.cut(at: Token(3)) == Token(0)...Token(9))
+        #expect(tree.leafRange(at: Token(3)) == Token(0)...Token(9))
     }
 
     @Test func aHashHoldsOnlyWhileTimeChangesNothing() {
-        var life = LeafLife()
+        var life = LeafValidity()
         life.expiredUntil = 900
         life.aliveUntil = 1_100
-        life.leftOutUntil = 50
+        life.newestOmittedTombstone = 50
         life.oldestTombstone = 200
         #expect(life.holds(for: HashFrame(nowSeconds: 900, purgeSeconds: 51)))
         #expect(life.holds(for: HashFrame(nowSeconds: 1_099, purgeSeconds: 200)))
@@ -81,15 +81,15 @@ import Testing
         #expect(!life.holds(for: HashFrame(nowSeconds: 1_100, purgeSeconds: 100)))
         #expect(!life.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 50)))
         #expect(!life.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 201)))
-        #expect(LeafLife().holds(for: HashFrame(nowSeconds: 0, purgeSeconds: .min)))
+        #expect(LeafValidity().holds(for: HashFrame(nowSeconds: 0, purgeSeconds: .min)))
     }
 
     @Test func aTreeSurvivesItsEncodingWithoutWhatIsForgotten() throws {
         var tree = HashTree()
-        var life = LeafLife()
+        var life = LeafValidity()
         life.oldestTombstone = 500
         tree.put([HashTreeTests.leaf(0...9, 1, life), HashTreeTests.leaf(10...19, 2), HashTreeTests.leaf(30...39, 3)])
-        tree.forget(Token(15))
+        tree.invalidate(Token(15))
         var writer = ByteWriter()
         tree.write(to: &writer)
         let bytes: [UInt8] = writer.array()

@@ -17,15 +17,15 @@ extension EngineUnderTest {
     }
 
     private static func check(_ index: TableIndex, of table: TableStore) async throws(StorageError) {
-        var wanted: [[UInt8]: [IndexPlace]] = [:]
+        var wanted: [[UInt8]: [IndexedRowKey]] = [:]
         let cursor: ReadCursor = table.cursor(ReadCommand(partitions: .all))
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
             if step == .blocked { try await cursor.load() }
             for term in try index.target.terms(of: cursor, at: step) {
-                let place: [UInt8] = index.target.place(of: cursor)
-                do { wanted[term, default: []].append(try IndexPlace(place.span.bytes)) } catch { throw .closed }
+                let place: [UInt8] = index.target.rowKey(of: cursor)
+                do { wanted[term, default: []].append(try IndexedRowKey(place.span.bytes)) } catch { throw .closed }
             }
         }
         for (term, places) in wanted {
@@ -34,18 +34,18 @@ extension EngineUnderTest {
         }
         let all: [[UInt8]] = wanted.keys.sorted { ByteOrder.precedes($0, $1) }
         guard let low = all.first, let high = all.last else { return }
-        let places: [IndexPlace] = wanted.filter { $0.key != high }.flatMap(\.value)
+        let places: [IndexedRowKey] = wanted.filter { $0.key != high }.flatMap(\.value)
         try await check(.range(start: low, end: high), places, index, table)
     }
 
     /// Reads some places at a time, as pages do.
     private static func check(
-        _ terms: IndexTerms, _ wanted: [IndexPlace], _ index: TableIndex, _ table: TableStore
+        _ terms: IndexTerms, _ wanted: [IndexedRowKey], _ index: TableIndex, _ table: TableStore
     ) async throws(StorageError) {
-        var found: [IndexPlace] = []
+        var found: [IndexedRowKey] = []
         var command = IndexCommand(index: index.id, terms: [terms], partitions: .all, placeLimit: 3)
         while true {
-            guard case .places(let places, let isComplete, _) = try await table.findPlaces(command) else {
+            guard case .places(let places, let isComplete, _) = try await table.searchIndex(command) else {
                 throw .overloaded
             }
             found += places
@@ -54,7 +54,7 @@ extension EngineUnderTest {
         }
         let ordered: [[UInt8]] = found.map(\.bytes)
         let isOrdered: Bool = zip(ordered, ordered.dropFirst()).allSatisfy { ByteOrder.precedes($0, $1) }
-        let missing: Set<IndexPlace> = Set(wanted).subtracting(found)
+        let missing: Set<IndexedRowKey> = Set(wanted).subtracting(found)
         guard isOrdered, missing.isEmpty else {
             throw .damaged(
                 file: index.definition.name, offset: 0,

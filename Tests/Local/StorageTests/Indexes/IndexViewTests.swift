@@ -36,9 +36,9 @@ import Testing
             shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
             let command = IndexCommand(
                 index: index.id, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
-            var search = PlaceSearch(command, index, table)
+            var search = IndexTermSearch(command, index, table)
             await shard.maintenance.indexBuilder.index(table.sstables, of: table)
-            var counts: [Int] = [table.filesWithout(index).count]
+            var counts: [Int] = [table.unindexedSSTables(index).count]
             if case .places(let places, isComplete: true, _) = try await search.run() { counts.append(places.count) }
             return counts
         }
@@ -48,14 +48,14 @@ import Testing
     @Test func aSearchGivesUpAtItsDeadline() throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a", loopCount: 1)
-        let answers: [IndexAnswer] = try world.run(on: machine.host.loops[0]) {
+        let answers: [IndexResponse] = try world.run(on: machine.host.loops[0]) {
             let options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
             let engine = try await StorageEngine.open(options, host: machine.host, tables: [Self.table])
             let table = try #require(engine.shards[0].table(EngineChange.table))
             var command = IndexCommand(index: 7, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
-            let timely: IndexAnswer = try await table.findPlaces(command)
+            let timely: IndexResponse = try await table.searchIndex(command)
             command.deadlineNanoseconds = machine.host.time.monotonicNanoseconds
-            return [timely, try await table.findPlaces(command)]
+            return [timely, try await table.searchIndex(command)]
         }
         #expect(answers == [.places([], isComplete: true), .tooMany])
     }
@@ -87,7 +87,7 @@ import Testing
             let engine = try await StorageEngine.open(options, host: host, tables: [Self.table])
             let table = try #require(engine.shards[0].table(EngineChange.table))
             try await host.time.sleep(for: .seconds(25))
-            let count = table.filesWithout(try #require(table.indexes.first)).count
+            let count = table.unindexedSSTables(try #require(table.indexes.first)).count
             await engine.close()
             return count
         }
@@ -108,11 +108,11 @@ import Testing
             try await engine.flush()
             let index = try #require(table.indexes.first)
             shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
-            var searches: [PlaceSearch] = []
-            for count in [TermWork.unitsPerTurn, TermWork.unitsPerTurn + 1] {
+            var searches: [IndexTermSearch] = []
+            for count in [TermWorkBudget.unitsPerYield, TermWorkBudget.unitsPerYield + 1] {
                 let terms = [IndexTerms](repeating: .one([0xEE]), count: count)
                 let command = IndexCommand(index: index.id, terms: terms, partitions: .all, placeLimit: 10)
-                searches.append(PlaceSearch(command, index, table))
+                searches.append(IndexTermSearch(command, index, table))
             }
             var counts: [Int] = []
             for var search in searches {

@@ -83,12 +83,12 @@ import Testing
             let lowercase = IndexTerms.range(start: [UInt8(ascii: "a")], end: [UInt8(ascii: "b")])
             var search = IndexCommand(index: index.id, terms: [lowercase], partitions: .all, placeLimit: 10)
             var count: Int?
-            if case .places(let places, isComplete: true, _) = try await table.findPlaces(search) {
+            if case .places(let places, isComplete: true, _) = try await table.searchIndex(search) {
                 count = places.count
             }
             #expect(count == 1)
             search.index = 7
-            #expect(try await table.findPlaces(search) == .tooMany)
+            #expect(try await table.searchIndex(search) == .tooMany)
             await engine.close()
         }
     }

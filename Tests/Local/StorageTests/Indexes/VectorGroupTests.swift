@@ -16,7 +16,7 @@ import Testing
         let middle: [UInt8] = VectorMath.value(Self.vector(&random, dimension, around: 5))
         let centre: [Float] = middle.withUnsafeBytes { VectorMath.numbers($0, isNormal: similarity == .cosine) }
         let value: [UInt8] = VectorMath.value(Self.vector(&random, dimension, around: 5))
-        let sought = SoughtVector(value, similarity)
+        let sought = QueryVector(value, similarity)
         var writer = VectorGroupWriter(VectorGroup.Form(dimension: dimension))
         var vectors: [[Float]] = []
         for number in 0..<20 {
@@ -27,7 +27,7 @@ import Testing
         #expect(writer.byteCount > 0 && !writer.isEmpty)
         let bytes: [UInt8] = writer.finish(dimension: dimension)
         #expect(writer.isEmpty)
-        let difference: SoughtDifference = sought.from(centre)
+        let difference: QueryResidual = sought.residual(centre)
         let spread: Float = similarity == .cosine ? 0.01 : 0.02 * Float(dimension)
         try bytes.withUnsafeBytes { bytes in
             let group = try #require(VectorGroup(bytes))
@@ -37,7 +37,7 @@ import Testing
                     $0.baseAddress.map { sought.distance(to: $0) } ?? .infinity
                 }
                 let found: Float
-                if group.form == .numbers {
+                if group.form == .exact {
                     found = sought.distance(to: try #require(group.numbers(number)))
                     #expect(found == exact)
                 } else {
@@ -46,18 +46,18 @@ import Testing
                 }
             }
             var places: [Int: Int] = [:]
-            group.visitPlaces([0, 3, 19]) { number, place in places[number] = place.count }
+            group.visitRowKeys([0, 3, 19]) { number, place in places[number] = place.count }
             #expect(places == [0: 0, 3: 3, 19: 19])
         }
         for end in [0, 4, 5, bytes.count / 2] {
             // What is cut off is no group, or lacks places.
             bytes[..<end].withUnsafeBytes { bytes in
-                VectorGroup(bytes)?.visitPlaces(Array(0..<20)) { _, place in #expect(place.allSatisfy { $0 == 7 }) }
+                VectorGroup(bytes)?.visitRowKeys(Array(0..<20)) { _, place in #expect(place.allSatisfy { $0 == 7 }) }
             }
         }
     }
 
-    private static func distances(_ group: VectorGroup, _ difference: SoughtDifference) -> [Float] {
+    private static func distances(_ group: VectorGroup, _ difference: QueryResidual) -> [Float] {
         var near: [(index: Int, distance: Float)] = []
         _ = difference.append(group, within: .infinity, to: &near)
         return near.map(\.distance)
@@ -68,7 +68,7 @@ import Testing
         let left = (0..<dimension).map { _ in Int16(random.below(60_001) - 30_000) }
         let right = (0..<(19 * dimension)).map { _ in Int8(random.below(255) - 127) }
         var products = [Int32](repeating: 0, count: 19)
-        products.withUnsafeMutableBufferPointer { VectorMath.products(left, right, to: $0) }
+        products.withUnsafeMutableBufferPointer { VectorMath.dotProducts(left, right, to: $0) }
         let expected = (0..<19).map {
             zip(left, right[($0 * dimension)...]).reduce(0) { $0 + Int32($1.0) * Int32($1.1) }
         }
@@ -81,12 +81,12 @@ import Testing
         let centre = [Float](repeating: 0, count: 384)
         let vectors: [[Float]] = (0..<20).map { _ in zip(far, Self.vector(&random, 384, around: 0)).map { $0 + $1 / 8 }
         }
-        var writer = VectorGroupWriter(.steps)
+        var writer = VectorGroupWriter(.quantized)
         for vector in vectors { writer.add(vector, at: [], from: centre) }
         try writer.finish(dimension: 384).withUnsafeBytes { bytes in
             let group = try #require(VectorGroup(bytes))
             for own in vectors.indices {
-                let difference = SoughtVector(VectorMath.value(vectors[own]), .euclidean).from(centre)
+                let difference = QueryVector(VectorMath.value(vectors[own]), .euclidean).residual(centre)
                 let distances = Self.distances(group, difference)
                 #expect(distances.min() == distances[own])
             }

@@ -24,7 +24,7 @@ import Testing
         for number in 0..<7_000 { try write(number, to: memtable) }
         let known: Int = (1_024..<7_000).count { number in
             let key: [UInt8] = key(number)
-            return key.withUnsafeBytes { memtable.shortcuts.find(Token(ofKey: $0.bytes).ordinal, $0) != nil }
+            return key.withUnsafeBytes { memtable.hashIndex.find(Token(ofKey: $0.bytes).ordinal, $0) != nil }
         }
         #expect(known > 4_800)
         #expect((0..<7_000).allSatisfy { foundKey($0, in: memtable) == key($0) })

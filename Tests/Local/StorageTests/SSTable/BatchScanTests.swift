@@ -87,7 +87,7 @@ import Testing
         for offset in stride(from: 0, to: intact.count, by: 53) {
             var bytes: [UInt8] = intact
             bytes[offset] ^= 0x10
-            machine.disk.plant(bytes, at: "/t/2.sst")
+            machine.disk.putFile(bytes, at: "/t/2.sst")
             let scan = try world.run { try await BatchScanTests.scan("/t/2.sst", disk) }
             #expect(scan.isDamaged ? rows.starts(with: scan.rows) : scan.rows == rows, "byte \(offset)")
             if scan.isDamaged { ends.insert(scan.rows.count) }

@@ -28,13 +28,13 @@ import Testing
         }
     }
 
-    @Test(arguments: SSTableForm.allCases)
-    func damagedStatisticsAreRefusedOrRead(form: SSTableForm) throws {
+    @Test(arguments: SSTableFormat.allCases)
+    func damagedStatisticsAreRefusedOrRead(form: SSTableFormat) throws {
         var statistics: SSTableStatistics = try DecoderDamageTests.statistics()
         var writer = ByteWriter()
         if form == .first { statistics.write(to: &writer) } else { statistics.writePacked(to: &writer) }
         let intact: [UInt8] = writer.array()
-        statistics.formVersion = intact[0]
+        statistics.encodingVersion = intact[0]
         #expect(try SSTableStatistics(intact.span.bytes) == statistics)
         var generator = SeededGenerator(seed: 4)
         var refusedCount = 0
@@ -65,8 +65,8 @@ import Testing
     }
 
     /// Footers are small enough to be tried whole, each with a checksum that is right.
-    @Test(arguments: SSTableForm.allCases)
-    func aFooterThatMakesNoSenseIsRefused(form: SSTableForm) throws {
+    @Test(arguments: SSTableFormat.allCases)
+    func aFooterThatMakesNoSenseIsRefused(form: SSTableFormat) throws {
         let part = BlockLocation(offset: 100, storedByteCount: 50)
         let footer = SSTableFooter(
             form: form, dictionary: form == .first ? nil : part, dataRoot: part, deletionsRoot: nil, filter: part,
@@ -89,7 +89,7 @@ import Testing
                     bytes.replaceSubrange((bytes.count - 12)..<(bytes.count - 8), with: $0)
                 }
                 guard let read = try? SSTableFooter(before + bytes, endingAt: end) else { continue }
-                #expect(read.dataRoot.offset < BlockLocation.offsetLimit && read.dataHeight <= TreeWalk.heightLimit)
+                #expect(read.dataRoot.offset < BlockLocation.offsetLimit && read.dataHeight <= BlockIndexCursor.heightLimit)
             }
         }
     }

@@ -79,7 +79,7 @@ import Testing
             let footer = try SSTableFooter([UInt8](bytes.suffix(SSTableFooter.largestByteCount)), endingAt: bytes.count)
             let place: BlockLocation = try #require(footer.dictionary)
             bytes[place.offset + place.storedByteCount / 2] ^= 4
-            machine.disk.plant(bytes, at: "/t/2.sst")
+            machine.disk.putFile(bytes, at: "/t/2.sst")
             do throws(StorageError) {
                 _ = try await SSTable.open(path: "/t/2.sst", disk: machine.host.disk)
                 Issue.record("the file opens")

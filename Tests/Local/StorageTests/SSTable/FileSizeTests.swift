@@ -60,7 +60,7 @@ import Testing
         try onDisk { disk in
             let model = TableModel(FileSizeTests.partitions(0..<10_000))
             var sizes: [Int] = []
-            for form in SSTableForm.allCases {
+            for form in SSTableFormat.allCases {
                 let options: SSTableWriter.Options = writerOptions(
                     generation: UInt64(form.rawValue), compression: compression, blockByteCount: 16_384,
                     expected: 10_000,
@@ -141,10 +141,10 @@ import Testing
             let part: BlockLocation = try #require(table.filterParts)[0]
             var bytes: [UInt8] = try #require(machine.disk.contents(of: "/t/1.sst"))
             bytes[part.offset + 100] ^= 1
-            machine.disk.plant(bytes, at: "/t/2.sst")
+            machine.disk.putFile(bytes, at: "/t/2.sst")
             table = try await SSTable.open(path: "/t/2.sst", disk: disk)
             let heard = Heard()
-            table.watch { heard.errors.append($0) }
+            table.observeCorruption { heard.errors.append($0) }
             let cache = BlockCache(byteLimit: 1 << 24)
             for partition in present.prefix(20) {
                 #expect(table.mightContain(partition.token, cache))

@@ -16,21 +16,21 @@ import Testing
         let model = TableModel(partitionCount: 14, rowLimit: 12, seed: 7)
         try world.run {
             try await disk.createDirectory("/t")
-            machine.disk.plant(bytes, at: "/t/1.sst")
+            machine.disk.putFile(bytes, at: "/t/1.sst")
             let old = try await SSTable.open(path: "/t/1.sst", disk: disk)
-            #expect(old.form == .first && old.isOlder(than: .packed) && !old.isOlder(than: .first))
+            #expect(old.format == .first && old.isOlder(than: .packed) && !old.isOlder(than: .first))
             try await old.verify()
             let everything = ReadCommand(partitions: .all)
             let read: [ModelPartition] = try await readAll(old.makeCursor(everything, cache: nil))
             #expect(read == model.answer(everything))
             var merged: [[ModelPartition]] = []
-            for (generation, form) in [(UInt64(2), SSTableForm.first), (3, .packed)] {
+            for (generation, form) in [(UInt64(2), SSTableFormat.first), (3, .packed)] {
                 let job = CompactionJob(
                     purge: .nothing(nowSeconds: 0), directory: "/t", disk: disk, time: machine.host.time
                 ) { writerOptions(generation: generation, form: form) }
                 _ = try await CompactionRun(inputs: [old]).run(job)
                 let new = try await SSTable.open(path: "/t/\(generation).sst", disk: disk)
-                #expect(new.form == form)
+                #expect(new.format == form)
                 try await new.verify()
                 merged.append(try await readAll(new.makeCursor(everything, cache: nil)))
             }
@@ -46,7 +46,7 @@ import Testing
         try world.run {
             try await disk.createDirectory("/t")
             var options: SSTableWriter.Options = writerOptions(expected: 14)
-            options.form = .first
+            options.format = .first
             _ = try await write(TableModel(partitionCount: 14, rowLimit: 12, seed: 7), disk: disk, options: options)
         }
         #expect(machine.disk.contents(of: "/t/1.sst") == FirstFormTests.decoded())

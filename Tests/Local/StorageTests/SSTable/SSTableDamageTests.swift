@@ -28,7 +28,7 @@ import Testing
             // Every part of the tail in turn, else anywhere.
             let offset: Int = index < 80 ? bytes.count - 1 - index : generator.below(bytes.count)
             bytes[offset] ^= 1 << UInt8(generator.below(8))
-            machine.disk.plant(bytes, at: "/t/2.sst")
+            machine.disk.putFile(bytes, at: "/t/2.sst")
             let isReported: Bool = try world.run { try await SSTableDamageTests.isReported(model, disk: disk) }
             if isReported { reportedCount += 1 }
         }
@@ -62,7 +62,7 @@ import Testing
         }
         let intact: [UInt8] = try #require(machine.disk.contents(of: "/t/1.sst"))
         for count in [0, 1, 67, 68, 79, 80, 81, intact.count - 69, intact.count - 1, intact.count + 1] {
-            machine.disk.plant(Array((intact + [0]).prefix(count)), at: "/t/2.sst")
+            machine.disk.putFile(Array((intact + [0]).prefix(count)), at: "/t/2.sst")
             try world.run {
                 do {
                     _ = try await SSTable.open(path: "/t/2.sst", disk: disk)

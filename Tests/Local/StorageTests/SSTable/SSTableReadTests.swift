@@ -72,7 +72,7 @@ import Testing
                 #expect([UInt8](cursor.key) == partition.key)
             }
             try await table.verify()
-            #expect(try await table.survey().isEmpty)
+            #expect(try await table.findUnreadableTokens().isEmpty)
         }
     }
 

@@ -44,7 +44,7 @@ import Testing
         bytes[bytes.count - 30] ^= 4
         bytes[footer.dataRoot.offset + 3] ^= 1
         if let root = footer.deletionsRoot { bytes[root.offset + 5] ^= 1 }
-        machine.disk.plant(bytes, at: "/t/2.sst")
+        machine.disk.putFile(bytes, at: "/t/2.sst")
         let disk: any Disk = machine.host.disk
         try world.run {
             let found: SalvagedTable = try #require(try await SalvageTests.salvage(disk))
@@ -74,7 +74,7 @@ import Testing
             for offset in start..<min(bytes.count, start + [1, 9, 600][generator.below(3)]) { bytes[offset] ^= 0x55 }
         }
         if generator.oneIn(4) { bytes.removeLast(generator.below(bytes.count / 2)) }
-        machine.disk.plant(bytes, at: "/t/2.sst")
+        machine.disk.putFile(bytes, at: "/t/2.sst")
         let disk: any Disk = machine.host.disk
         try world.run {
             guard let found = try await SalvageTests.salvage(disk) else { return }
@@ -102,12 +102,12 @@ import Testing
         let disk: any Disk = machine.host.disk
         try world.run {
             let file: any DiskFile = try await disk.open("/t/1.sst", .read)
-            var chain = BlockChain(file)
+            var chain = BlockScanner(file)
             while try await chain.next() != nil, chain.offset < intact.count / 2 {
-                machine.disk.plant(Array(intact.prefix(chain.offset + SSTableFooter.largestByteCount)), at: "/t/2.sst")
+                machine.disk.putFile(Array(intact.prefix(chain.offset + SSTableFooter.largestByteCount)), at: "/t/2.sst")
                 guard let found = try await SalvageTests.salvage(disk) else { continue }
                 #expect(found.lost.contains(Token.maximum), "cut after \(chain.offset)")
-                let surveyed: TokenRanges = try await found.table.survey()
+                let surveyed: TokenRanges = try await found.table.findUnreadableTokens()
                 #expect(surveyed.union(found.lost) == surveyed, "cut after \(chain.offset)")
                 await found.table.close()
             }
@@ -134,7 +134,7 @@ import Testing
         }
         let model = TableModel(partitions)
         let (world, machine, intact) = try SalvageTests.write(model, seed: 3)
-        machine.disk.plant(intact.dropLast(1) + [0], at: "/t/2.sst")
+        machine.disk.putFile(intact.dropLast(1) + [0], at: "/t/2.sst")
         let disk: any Disk = machine.host.disk
         try world.run {
             let found: SalvagedTable = try #require(try await SalvageTests.salvage(disk))
@@ -151,7 +151,7 @@ import Testing
         let disk: any Disk = machine.host.disk
         var generator = SeededGenerator(seed: 1)
         for count in [0, 1, 68, 69, 5_000, 300_000] {
-            machine.disk.plant(generator.bytes(count), at: "/t/2.sst")
+            machine.disk.putFile(generator.bytes(count), at: "/t/2.sst")
             let isFound: Bool = try world.run { try await SalvageTests.salvage(disk) != nil }
             #expect(!isFound, "\(count) bytes")
         }

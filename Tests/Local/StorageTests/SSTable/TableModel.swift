@@ -194,7 +194,7 @@ func readAll(
 /// Options for small blocks, so that small tables have many of them and two levels of index.
 func writerOptions(
     generation: UInt64 = 1, compression: BlockCompression = .lz4, blockByteCount: Int = 256, expected: Int = 100,
-    filterChance: Double = 0.01, form: SSTableForm = .newest
+    filterChance: Double = 0.01, form: SSTableFormat = .newest
 ) -> SSTableWriter.Options {
     let table = TableDefinition(
         keyspace: "k", name: "t", id: UUID(high: 1, low: 2), columns: [], nextColumnID: 10)

@@ -22,7 +22,7 @@ import Testing
     private func segment(_ texts: [[UInt8]]) -> MemorySegment {
         let segment = MemorySegment(analyzers.index, hasOverwrites: false)
         for (number, text) in texts.enumerated() {
-            let place = IndexPlace(token: Token(Int64(number)), key: [1], clustering: []).bytes
+            let place = IndexedRowKey(token: Token(Int64(number)), key: [1], clustering: []).bytes
             text.withUnsafeBytes { text in place.withUnsafeBytes { segment.add(text, at: $0) } }
         }
         return segment
@@ -75,8 +75,8 @@ import Testing
         for _ in 0..<3_000 {
             var broken = random.oneIn(4) ? Array(list.prefix(1 + random.below(list.count))) : list
             broken[random.below(min(broken.count, 64))] = UInt8(random.below(256))
-            let cursors = PostingCursors([HeldBytes(copying: broken)])
-            cursors.all[0].weigh(1, averageLength: 4)
+            let cursors = PostingCursors([RetainedBytes(copying: broken)])
+            cursors.all[0].prepareScores(1, averageLength: 4)
             cursors.all[0].seek(0)
             while cursors.all[0].document != PostingCursor.end { cursors.all[0].seek(cursors.all[0].document + 1) }
             if cursors.isCorrupt { noticedCount += 1 }

@@ -153,7 +153,7 @@ import Testing
         try StreamTests.prepared(test) { source, target, ingest in
             try await test.transfer(source, into: ingest, .all, wholeByteCount: .max, isInterrupted: false)
             try await target.engine.dropTable(id: EngineChange.table)
-            #expect(try await ingest.commit() == .gone)
+            #expect(try await ingest.commit() == .dropped)
             #expect(try await test.strays(target).isEmpty)
             #expect(try await TableIngest.begin(EngineChange.table, in: target.engine) == nil)
         }

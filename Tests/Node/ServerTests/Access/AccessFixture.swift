@@ -52,14 +52,14 @@ extension SimulatedCluster {
 
 extension WireClient {
     /// Says STARTUP and answers AUTHENTICATE, in a version that has no other framing after that; returns the last answer.
-    func logIn(_ name: String, _ password: String? = nil) async throws -> WireAnswer {
+    func logIn(_ name: String, _ password: String? = nil) async throws -> WireResponse {
         send(message(.startup, stream: 0) { $0.writeStartup() })
-        let asked: WireAnswer = try await next()
+        let asked: WireResponse = try await next()
         guard asked.header.opcode == .authenticate else { return asked }
         return try await answerPassword(name, password)
     }
 
-    func answerPassword(_ name: String, _ password: String? = nil) async throws -> WireAnswer {
+    func answerPassword(_ name: String, _ password: String? = nil) async throws -> WireResponse {
         let token: [UInt8] = [0] + Array(name.utf8) + [0] + Array((password ?? "\(name)'s").utf8)
         send(message(.authResponse, stream: 1) { $0.writeAuthResponse(token) })
         return try await next()

@@ -54,11 +54,11 @@ private final class CountingHashing: PasswordHashing {
             background: plain.background, loops: plain.loops, passwords: hashing)
         var options = AccessOptions()
         options.methods = [.password]
-        options.isChecked = true
+        options.enforcesPermissions = true
         authenticator = Authenticator(
             options, datacenter: "dc1", on: host,
             NodeLog(levels: LogLevels(usual: .info), time: plain.time) { _ in }.logger("access"))
-        authenticator.take(Self.rules("one"))
+        authenticator.apply(Self.rules("one"))
     }
 
     private static func rules(_ password: String) -> AccessRules {
@@ -90,7 +90,7 @@ private final class CountingHashing: PasswordHashing {
         #expect(try attempt("two").error == Self.wrong)
         #expect(hashing.count == 2)
         // With a new one the old one is wrong at once.
-        authenticator.take(Self.rules("two"))
+        authenticator.apply(Self.rules("two"))
         #expect(try attempt("one").error == Self.wrong)
         for _ in 0..<3 { #expect(try attempt("two").error == nil) }
         #expect(hashing.count == 4)
@@ -107,10 +107,10 @@ private final class CountingHashing: PasswordHashing {
             (closed, .badCredentials(message: "ann is not permitted to log in")),
         ]
         for (rules, error) in changes {
-            authenticator.take(Self.rules("one"))
+            authenticator.apply(Self.rules("one"))
             try world.run(for: authenticator.options.validity)
             let (authenticator, host): (Authenticator, Host) = (self.authenticator, self.host)
-            _ = host.loops[0].schedule(after: CountingHashing.work / 2) { authenticator.take(rules) }
+            _ = host.loops[0].schedule(after: CountingHashing.work / 2) { authenticator.apply(rules) }
             #expect(try attempt("one").error == error)
         }
     }
@@ -207,7 +207,7 @@ private final class CountingHashing: PasswordHashing {
         #expect(throws: CQLError.self) { try authenticator.authenticate(nil, from: Self.here) }
         var rules: AccessRules = authenticator.rules
         rules.set(Role(name: "ann"))
-        authenticator.take(rules)
+        authenticator.apply(rules)
         #expect(throws: CQLError.badCredentials(message: "ann is not permitted to log in")) {
             try role(nil, ["spiffe://x/ann"])
         }
@@ -216,7 +216,7 @@ private final class CountingHashing: PasswordHashing {
     @Test func onlyTheExactIdentityOfACertificateCounts() {
         var rules: AccessRules = authenticator.rules
         rules.bind("Kafka", to: "ops")
-        authenticator.take(rules)
+        authenticator.apply(rules)
         func role(_ commonName: String?, _ uris: [String]) -> String? {
             authenticator.role(of: PeerCertificate(commonName: commonName, uris: uris, beginSeconds: 0, endSeconds: 0))
         }
@@ -240,7 +240,7 @@ private final class CountingHashing: PasswordHashing {
             request.headers = [.init("authorization", header)]
         }
         let (asked, caller) = (request, AdminCaller(address: Self.here, certificate: certificate))
-        let answer: AdminAnswer? = try world.run(on: host.loops[0]) {
+        let answer: AdminResponse? = try world.run(on: host.loops[0]) {
             var caller: AdminCaller = caller
             return await roles.refusal(of: asked, from: &caller, changes: changes)
         }
@@ -250,7 +250,7 @@ private final class CountingHashing: PasswordHashing {
 
     @Test(arguments: [false, true]) func aNodeThatMayLackARevocationLetsNoOperatorIn(affectsAccess: Bool) throws {
         let roles = AdminRoles()
-        roles.take(authenticator)
+        roles.attach(authenticator)
         roles.refuseWhileStale { StaleMetadata(reason: "is behind", affectsAccess: affectsAccess) }
         let refused = "503 Permissions cannot be checked, because this node is behind."
         #expect(try refusal(roles, "ops:ops", changes: true) == (affectsAccess ? refused : nil))
@@ -259,7 +259,7 @@ private final class CountingHashing: PasswordHashing {
     @Test func operatorsLookAndChangeByTheirRights() throws {
         let roles = AdminRoles()
         #expect(try refusal(roles, "ops:ops", changes: false)?.hasPrefix("503 The node is starting") == true)
-        roles.take(authenticator)
+        roles.attach(authenticator)
         #expect(try refusal(roles, nil, changes: false) == "401 A username and a password are required.")
         let wrong = "401 Provided username ann and/or password are incorrect."
         #expect(try refusal(roles, "ann:two", changes: false) == wrong)

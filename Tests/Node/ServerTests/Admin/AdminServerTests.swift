@@ -70,7 +70,7 @@ private struct WorkingAdministration: WholeAdministration {
                 let (time, fails): (any TimeSource, Bool) = (self.time, request.flag("fails"))
                 return operations.begin("work") { operation in
                     for step in 0..<6 {
-                        if operation.isStopWanted { throw CancellationError() }
+                        if operation.isStopRequested { throw CancellationError() }
                         operation.note(done: step, of: 6, unit: "steps")
                         try await time.sleep(for: .milliseconds(500))
                     }

@@ -19,11 +19,11 @@ import Testing
         try await nodes.fill(.all)
         for index in indexes {
             let table = try #require(nodes[index].running?.parts.metadata.current?.schema.table("k", "t"))
-            try await nodes[index].carryOut { try await $0.parts.engine.snapshot(named: "s", tables: [table.id]) }
+            try await nodes[index].perform { try await $0.parts.engine.snapshot(named: "s", tables: [table.id]) }
             let disk = nodes[index].machine.disk
             for path in disk.files(under: "/data/snapshots/s") where path.hasSuffix(".sst") {
                 let name = try #require(path.split(separator: "/").last)
-                nodes[0].machine.disk.plant(try #require(disk.contents(of: path)), at: "/restore/\(index)/\(name)")
+                nodes[0].machine.disk.putFile(try #require(disk.contents(of: path)), at: "/restore/\(index)/\(name)")
             }
         }
         try await nodes.query("TRUNCATE k.t")
@@ -58,7 +58,7 @@ import Testing
             let create = LoopWork<Void, any Error>("create", on: host.loops[0], of: host) {
                 try await nodes.query("CREATE TABLE k.fresh (id int PRIMARY KEY)")
             }
-            try await nodes[0].carryOut { node in
+            try await nodes[0].perform { node in
                 let target = LiveImportTarget(node.parts)
                 while try target.table("k", "fresh") == nil {
                     try await node.parts.host.time.sleep(for: .milliseconds(1))
@@ -78,7 +78,7 @@ import Testing
             try await backUpAndTruncate([0], of: nodes)
             let disk = nodes[0].machine.disk
             let bytes = try #require(disk.files(under: "/restore").first.flatMap(disk.contents))
-            for number in 100..<300 { disk.plant(bytes, at: "/restore/0/\(number).sst") }
+            for number in 100..<300 { disk.putFile(bytes, at: "/restore/0/\(number).sst") }
             disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(11))
             let parts = try #require(nodes[0].running).parts
             let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
@@ -88,7 +88,7 @@ import Testing
                 while !parts.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds) {
                     try await nodes.wait(1)
                 }
-                return try await nodes[1].carryOut { try await $0.move(to: tokens.map { Token($0.value + 1) }) }
+                return try await nodes[1].perform { try await $0.move(to: tokens.map { Token($0.value + 1) }) }
             }
             #expect(try await restore(nodes).reason?.contains("The ring changed") == true)
             #expect(try await move.value())
@@ -102,7 +102,7 @@ import Testing
             try await nodes.editKeyspace { $0.replication = ["class": "UnknownStrategy"] }
             _ = try await restore(nodes)
             #expect(
-                try await nodes[0].carryOut { try await $0.parts.engine.statistics(of: table.id).sstableCount } == 0)
+                try await nodes[0].perform { try await $0.parts.engine.statistics(of: table.id).sstableCount } == 0)
         }
     }
 }

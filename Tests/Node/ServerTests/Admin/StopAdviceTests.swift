@@ -16,7 +16,7 @@ import Testing
 
     private static func ask(_ cluster: SimulatedCluster, _ node: Int, wait: Int = 0) async throws -> Answer {
         let client = AdminClient("127.0.0.1", port: 7_199, host: cluster.nodes[node].machine.host)
-        return try await client.patient(for: .seconds(120)).get(
+        return try await client.withTimeout(for: .seconds(120)).get(
             "/stop", [HTTPRequest.Parameter("wait", String(wait))], as: Answer.self)
     }
 

@@ -162,7 +162,7 @@ import Testing
             let disk = cluster.nodes[0].machine.disk
             let known = Set(disk.files())
             try await cluster.insert(10..<12)
-            try await cluster.nodes[0].carryOut { node in
+            try await cluster.nodes[0].perform { node in
                 let id = try #require(node.parts.metadata.current?.schema.table("k", "t")?.id)
                 try await node.engine.flush(tables: [id])
                 let paths = disk.files().filter { $0.hasSuffix(".sst") && !known.contains($0) }

@@ -50,7 +50,7 @@ struct ArchivedCluster: Sendable {
     func service<Value: Sendable>(_ body: @escaping @Sendable (BackupService) async throws -> Value) async throws
         -> Value
     {
-        try await nodes[0].carryOut { try await body($0.parts.backups) }
+        try await nodes[0].perform { try await body($0.parts.backups) }
     }
 
     func insert(_ ids: Range<Int>, into table: String = "k.t") async throws {
@@ -113,7 +113,7 @@ struct ArchivedCluster: Sendable {
     func status() async throws -> ArchiveStatus { try #require(try await service { await $0.archiveStatuses().first }) }
 
     func plan(_ scope: BackupScope, asOf time: Int64) async throws -> ArchivePlan {
-        try await nodes[0].carryOut { node in
+        try await nodes[0].perform { node in
             let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.parts.host).open(
                 url)
             return try await ArchivePlan.make(repository, scope: scope, asOfMicroseconds: time, backup: nil)

@@ -17,7 +17,7 @@ extension RestoringCluster {
     fileprivate func service<Value: Sendable>(
         _ body: @escaping @Sendable (BackupService) async throws -> Value
     ) async throws -> Value {
-        try await nodes[0].carryOut { try await body($0.parts.backups) }
+        try await nodes[0].perform { try await body($0.parts.backups) }
     }
 
     fileprivate func done(_ kind: BackupRequest.Kind, _ backup: UUID? = nil) async throws -> BackupJob.Outcome {
@@ -171,7 +171,7 @@ extension RestoringCluster {
             let warning = "Ranges of k changed owners without streaming, and rows that only their former owners have"
             let members = backups[1].json.members.filter { $0.name != "warnings" }
             let old = try BackupManifest(json: .object(members + [.init(name: "warnings", value: .texts([warning]))]))
-            _ = try await test.nodes[0].carryOut {
+            _ = try await test.nodes[0].perform {
                 try await BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: $0.parts.host)
                     .open(cluster.url).put(old.key, document: old)
             }

@@ -28,7 +28,7 @@ private struct StalledObjectService: ObjectService {
         try RestoringCluster.run(1, factor: 1) { test in
             let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 5 }
             try await test.nodes.wait(2)
-            let held: [Bool] = try await test.nodes[0].carryOut { node in
+            let held: [Bool] = try await test.nodes[0].perform { node in
                 let (parts, host) = (node.parts, node.parts.host)
                 let stalled = Host(
                     time: host.time, entropy: host.entropy, disk: host.disk, network: host.network,
@@ -61,7 +61,7 @@ private struct StalledObjectService: ObjectService {
     @Test func aLargeTaskArrivesOverASlowLink() throws {
         try ArchivedCluster.run(nodeCount: 2) { cluster in
             try await cluster.nodes.query("ALTER TABLE k.t WITH comment = '\(String(repeating: "x", count: 200_000))'")
-            try await cluster.nodes[1].carryOut { node in
+            try await cluster.nodes[1].perform { node in
                 let time = node.parts.host.time
                 node.parts.coordination.parts.messages.handle(.backupTask) { _ in
                     try await time.sleep(for: .milliseconds(5_500))
@@ -80,7 +80,7 @@ private struct StalledObjectService: ObjectService {
             let old = try BackupManifest(json: .object(members.filter { $0.name != "schedule_created_microseconds" }))
             try #require(old.scheduleCreatedMicroseconds == nil)
             for key in cluster.bucket.keys where key.hasPrefix(ArchiveKeys.logs) { cluster.bucket[key] = nil }
-            try await cluster.nodes[0].carryOut { node in
+            try await cluster.nodes[0].perform { node in
                 let destinations = BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: node.parts.host)
                 let expiry = try await ArchiveExpiry(destinations.open(cluster.url), cluster: old.clusterID)
                 #expect(expiry.unused(by: [old], []).isEmpty)

@@ -95,7 +95,7 @@ import Testing
     @Test func aTruncationThatReachedOneReplicaRemovesNothing() throws {
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<12)
-            try await cluster.nodes[0].carryOut { node in
+            try await cluster.nodes[0].perform { node in
                 let metadata = try #require(node.parts.metadata.current)
                 try await node.parts.coordination.truncation.truncate(
                     try #require(metadata.schema.table("k", "t")).id, members: [metadata.members[0]],
@@ -112,7 +112,7 @@ import Testing
             try await cluster.nodes.query("DELETE FROM k.t WHERE id = 0", at: 0, .all)
             try await cluster.insert(10..<12)
             cluster.objects.faults.unreachableFrom = ["node3"]
-            try await cluster.nodes[0].carryOut { [spared = try cluster.nodes.id(2)] node in
+            try await cluster.nodes[0].perform { [spared = try cluster.nodes.id(2)] node in
                 let metadata = try #require(node.parts.metadata.current)
                 try await node.parts.coordination.truncation.truncate(
                     try #require(metadata.schema.table("k", "t")).id,
@@ -154,7 +154,7 @@ import Testing
     func archivesRolesAndOtherKeyspacesForTheClusterOnly(scope: BackupScope) throws {
         try ArchivedCluster.run(scope: scope) { cluster in
             let before = try await cluster.mark()
-            try await cluster.nodes[0].carryOut { node in
+            try await cluster.nodes[0].perform { node in
                 _ = try await node.parts.metadata.change(timeout: .seconds(5)) { metadata in
                     var changed = metadata
                     changed.access.set(Role(name: "ann"))

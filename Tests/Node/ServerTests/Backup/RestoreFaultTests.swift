@@ -48,7 +48,7 @@ import Testing
             let (job, table) = try await test.beginSlowRestore()
             #expect(try await test.select("SELECT id FROM system_schema.tables WHERE keyspace_name = 'k'").count == 1)
             test.nodes[2].kill()
-            try await test.nodes[0].carryOut { try await $0.parts.backups.cancel(job) }
+            try await test.nodes[0].perform { try await $0.parts.backups.cancel(job) }
             try await test.nodes.restart(2)
             for index in 0..<3 {
                 #expect(try await !test.stores(table, at: index))
@@ -173,7 +173,7 @@ import Testing
             try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
             let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
             try await test.flush()
-            for index in 1...2 { try await test.nodes[index].carryOut { try await $0.parts.engine.compact(table: id) } }
+            for index in 1...2 { try await test.nodes[index].perform { try await $0.parts.engine.compact(table: id) } }
             try await test.backUp()
             try #require(try test.files(of: 0).count == 2)
             let tombstones = try test.files(of: 0)[0]
@@ -199,7 +199,7 @@ import Testing
             for id in 0..<24 { try await test.write("DELETE FROM k.t WHERE id = \(id)") }
             let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
             try await test.flush()
-            try await test.nodes[1].carryOut { try await $0.parts.engine.compact(table: id) }
+            try await test.nodes[1].perform { try await $0.parts.engine.compact(table: id) }
             try await test.backUp()
             let outcome = try await test.restore(.keyspace("k")) {
                 ($0.target, $0.replication) = (.keyspace("other"), ["class": "EverywhereStrategy"])
@@ -230,7 +230,7 @@ import Testing
             try await test.nodes.restart(order[2])
             let (job, table) = try await test.beginSlowRestore()
             while try test.nodes[0].running?.parts.backups.job(job).hasEnded == false {
-                try await test.nodes[0].carryOut { try await $0.parts.engine.compact(table: table) }
+                try await test.nodes[0].perform { try await $0.parts.engine.compact(table: table) }
                 try await test.nodes.wait(1)
             }
             try await test.expectEverywhere("k.copy", test.rows("k.t", at: order[0]))
@@ -242,7 +242,7 @@ import Testing
             try await test.backUp()
             let key = try test.files(of: 0)[1]
             test.bucket.corrupt(key, at: 10)
-            try await test.nodes[0].carryOut { node in
+            try await test.nodes[0].perform { node in
                 let path = node.parts.engine.options.dataDirectory + "/download.sst"
                 try await node.parts.host.disk.open(path, .create).write(test.bucket[key] ?? [], at: 0)
                 let id = try #require(node.parts.metadata.current?.schema.table("k", "t")).id

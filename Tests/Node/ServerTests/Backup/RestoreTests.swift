@@ -67,7 +67,7 @@ import Testing
         try RestoringCluster.run(1, factor: 1) { test in
             try await test.backUp()
             try #require(try await test.restore(.keyspace("k")) { $0.target = .keyspace("other") }.failure == nil)
-            let sizes = try await test.nodes[0].carryOut { node in
+            let sizes = try await test.nodes[0].perform { node in
                 let id = try #require(node.parts.metadata.current?.schema.table("other", "t")).id
                 let files = try await node.parts.engine.capture(table: id, ranges: .all, wholeByteCount: 0)?.files ?? []
                 for file in files {
@@ -120,7 +120,7 @@ import Testing
     @Test func restoresRolesWithTheClusterOnly() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             @Sendable func change(_ edit: @escaping @Sendable (inout AccessRules) -> Void) async throws -> AccessRules {
-                try await test.nodes[0].carryOut { node in
+                try await test.nodes[0].perform { node in
                     try await node.parts.metadata.change(timeout: .seconds(5)) { before in
                         var after = before
                         edit(&after.access)
@@ -159,7 +159,7 @@ import Testing
             let rows = try await test.rows("k.t")
             func pause() async throws -> Int64 {
                 try await test.nodes.wait(2)
-                let time = try await test.nodes[0].carryOut { $0.parts.host.time.wallMicroseconds }
+                let time = try await test.nodes[0].perform { $0.parts.host.time.wallMicroseconds }
                 try await test.nodes.wait(2)
                 return time
             }

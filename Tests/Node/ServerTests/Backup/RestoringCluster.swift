@@ -61,7 +61,7 @@ struct RestoringCluster: Sendable {
 
     func flush() async throws {
         for node in nodes.cluster.nodes where node.isUp {
-            try await node.carryOut { try await $0.parts.engine.flush() }
+            try await node.perform { try await $0.parts.engine.flush() }
         }
     }
 
@@ -90,11 +90,11 @@ struct RestoringCluster: Sendable {
     ) async throws -> UUID {
         var request = BackupRequest(kind, try BackupURL("s3://bucket"), scope: scope)
         edit(&request)
-        return try await nodes[0].carryOut { [request] in try await $0.parts.backups.submit(request) }
+        return try await nodes[0].perform { [request] in try await $0.parts.backups.submit(request) }
     }
 
     func outcome(_ id: UUID, at index: Int = 0) async throws -> BackupJob.Outcome {
-        try await nodes[index].carryOut { try await $0.parts.backups.wait(for: id).outcome }
+        try await nodes[index].perform { try await $0.parts.backups.wait(for: id).outcome }
     }
 
     func backUp() async throws { try #require(try await outcome(submit(.backup, .cluster)).failure == nil) }
@@ -117,7 +117,7 @@ struct RestoringCluster: Sendable {
     }
 
     func stores(_ table: UUID, at index: Int = 0) async throws -> Bool {
-        try await nodes[index].carryOut { try await $0.parts.engine.statistics(of: table).isAnythingStored }
+        try await nodes[index].perform { try await $0.parts.engine.statistics(of: table).isAnythingStored }
     }
 
     /// The keys of a node's SSTables in the backup, smallest first.

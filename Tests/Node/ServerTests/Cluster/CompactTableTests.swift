@@ -98,7 +98,7 @@ import Testing
             if isDropped { try await dropCompactStorage(nodes) }
             let schema: Schema = try #require(nodes[0].running?.parts.metadata.current?.schema)
             let ids = Self.tables.compactMap { schema.table("k", $0)?.id }
-            try await nodes[0].carryOut { try await $0.parts.engine.snapshot(named: "s", tables: .init(ids)) }
+            try await nodes[0].perform { try await $0.parts.engine.snapshot(named: "s", tables: .init(ids)) }
             for removal in ["TRUNCATE", "DROP TABLE"] {
                 for table in Self.tables { try await nodes.query("\(removal) k.\(table)") }
                 try await operate(nodes, "/import", "directory", "/data/snapshots/s")
@@ -132,8 +132,8 @@ import Testing
             let text: String = "CREATE TABLE k.old (k int PRIMARY KEY, v int) WITH COMPACT STORAGE"
             let error = await #expect(throws: CQLError.self) { try await nodes.query(text) }
             #expect(error?.message.contains("compact tables need 7") == true)
-            nodes[0].machine.disk.plant(Array(text.utf8), at: "/in/schema.cql")
-            nodes[0].machine.disk.plant(Array(#"{"files": []}"#.utf8), at: "/in/manifest.json")
+            nodes[0].machine.disk.putFile(Array(text.utf8), at: "/in/schema.cql")
+            nodes[0].machine.disk.putFile(Array(#"{"files": []}"#.utf8), at: "/in/manifest.json")
             try await operate(nodes, "/import", "directory", "/in")
             try await nodes.query("ALTER TABLE k.old ADD w int")
         }

@@ -15,7 +15,7 @@ import Testing
     /// Gives node 0 one SSTable of a table, and flips a bit in its rows.
     private func corrupt(_ name: String, _ nodes: OperatedCluster) async throws {
         let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", name)).id
-        let paths: [String] = try await nodes[0].carryOut { node in
+        let paths: [String] = try await nodes[0].perform { node in
             try await node.parts.engine.flush()
             try await node.parts.engine.compact(table: table)
             let capture = try await node.parts.engine.capture(table: table, ranges: .all, wholeByteCount: 0)

@@ -29,7 +29,7 @@ import Testing
     }
 
     private static func read(_ select: PreparedResult, _ level: Consistency, _ client: WireClient) async throws
-        -> [WireAnswer]
+        -> [WireResponse]
     {
         client.send(
             client.executions(
@@ -37,7 +37,7 @@ import Testing
         return try await client.next(rowCount)
     }
 
-    private static func areRight(_ answers: [WireAnswer]) throws -> Bool {
+    private static func areRight(_ answers: [WireResponse]) throws -> Bool {
         try answers.allSatisfy { try $0.rows() == [[Array("v\($0.header.stream)".utf8)]] }
     }
 

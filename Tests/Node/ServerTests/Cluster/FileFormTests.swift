@@ -30,7 +30,7 @@ import Testing
 
     @Test func theNewFormIsWrittenOnceTheClusterHasGoneOn() throws {
         let cluster = try SimulatedCluster(seed: 8, nodeCount: 1, settings: ["upgrade_delay": "60s"])
-        cluster.nodes[0].configuration.formats = Formats(rawValue: Formats.packedFiles.rawValue - 1)
+        cluster.nodes[0].configuration.formats = FormatVersion(rawValue: FormatVersion.packedFiles.rawValue - 1)
         try cluster.start()
         try cluster.run { cluster in
             try await FileFormTests.write(

@@ -68,7 +68,7 @@ import Testing
             try await nodes.kill(dead, dead + 1, dead + 2)
             try await nodes.alter("'\(names[live])': 3", at: live)
             try await nodes.settle(at: live)
-            #expect(try await nodes[live].carryOut { try await $0.remove(spare.uuid) })
+            #expect(try await nodes[live].perform { try await $0.remove(spare.uuid) })
             let remaining = try #require(nodes[live].running?.parts.metadata.current?.voters)
             #expect(remaining.count == 3)
             #expect(Set(remaining).intersection(ids[live..<live + 3]).count == 2)
@@ -127,7 +127,7 @@ import Testing
             try await nodes.fill(at: 1, .quorum)
             try await nodes.restart(0)
             try await nodes.kill(2)
-            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid) })
+            #expect(try await nodes[0].perform { try await $0.remove(dead.uuid) })
             try await nodes.settle()
             try await nodes.kill(1)
             #expect(try await nodes.count(.one) == all)
@@ -139,7 +139,7 @@ import Testing
     {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
             nodes in
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             try await nodes.kill(3)
             try await nodes.fill(.any)
             try await nodes.restart(3)
@@ -174,10 +174,10 @@ import Testing
 
     @Test func hintsThatCannotBeForwardedAreKept() throws {
         try withHintsForANodeThatHasLeft { nodes in
-            try await nodes[0].carryOut { await $0.parts.hints.setEnabled(false) }
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.hints.setEnabled(false) }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(30)
-            try await nodes[0].carryOut { await $0.parts.hints.setEnabled(true) }
+            try await nodes[0].perform { await $0.parts.hints.setEnabled(true) }
             try await nodes.wait(90)
             #expect(try await nodes.count(.all) == all)
         }
@@ -196,7 +196,7 @@ import Testing
                 nodes[2].machine.time.jump(byMicroseconds: jump)
                 try await nodes.wait(30)
                 // Whatever takes a timestamp leaves the clock ahead after it is corrected.
-                _ = try await nodes[2].carryOut { $0.parts.messages.clock.next() }
+                _ = try await nodes[2].perform { $0.parts.messages.clock.next() }
                 await #expect(throws: (any Error).self) { try await nodes.query("TRUNCATE k.t", at: 2) }
                 #expect(try await nodes.count(.one) == all)
             }

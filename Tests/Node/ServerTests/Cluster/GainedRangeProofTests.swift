@@ -22,7 +22,7 @@ import Testing
         try OperatedCluster.run(["a", "b"], replication: "'a': 1") { nodes in
             let metadata = try #require(nodes[1].running?.parts.metadata.current)
             let local = try nodes.id(1)
-            let counts: [Int] = try await nodes[1].carryOut { node in
+            let counts: [Int] = try await nodes[1].perform { node in
                 let keeper = CountingKeeper()
                 let cleaner = RangeCleaner(host: node.parts.host, local: local, keeper: keeper, delay: .seconds(30))
                 await cleaner.prepare(for: metadata)
@@ -44,7 +44,7 @@ import Testing
             let table = try #require(source.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
             let seconds = source.host.time.wallSeconds - 5
             source.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
-            try await nodes[1].carryOut { try await $0.parts.ring.rebuild(from: "a", keyspaces: ["k"]) }
+            try await nodes[1].perform { try await $0.parts.ring.rebuild(from: "a", keyspaces: ["k"]) }
             try await nodes.kill(1)
             try await nodes.restart(1)
             let known = nodes[1].running?.parts.repair.watermarks.watermark(table: table, tokens: Token(1)...Token(1))

@@ -130,9 +130,9 @@ import Testing
         try OperatedCluster.run(
             ["a", "b", "b", "b"], replication: "'a': 1, 'b': 1", settings: ["num_tokens": "1"], shardCount: 2
         ) { nodes in
-            for index in 1...3 { _ = try await nodes[index].carryOut { try await $0.move(to: [Token(Int64(index))]) } }
+            for index in 1...3 { _ = try await nodes[index].perform { try await $0.move(to: [Token(Int64(index))]) } }
             try await nodes.fill(.all)
-            try await nodes[1].carryOut { node in
+            try await nodes[1].perform { node in
                 let id = NodeID(node.hostID)
                 var change = RingChange(
                     id: UUID(high: 1, low: 1), kind: .move, node: id, tokens: [Token(4)], driver: id)

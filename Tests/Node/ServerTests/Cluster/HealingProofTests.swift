@@ -27,13 +27,13 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: slow) { nodes in
             let (table, dead) = (try table(nodes), try nodes.id(2))
             try await nodes.fill(.all)
-            try await nodes[2].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[2].perform { try await $0.parts.engine.flush(tables: [table]) }
             let files = nodes[2].machine.disk.files().filter { $0.hasSuffix(".sst") }
             try await nodes.fillLarge()
             for index in 0..<3 { try watermarks(nodes, index).note(table, .minimum ... .maximum, repairedAtSeconds: 7) }
             try await nodes.wait(10)
             try await nodes.kill(2)
-            for path in files { nodes[2].machine.disk.vanish(path) }
+            for path in files { nodes[2].machine.disk.deleteFile(path) }
             let change = try await nodes.ring { try await $0.remove(dead) }
             try await nodes.restart(2)
             #expect(try nodes.isIncomplete(2))
@@ -53,7 +53,7 @@ import Testing
             func flushed(_ text: String) async throws -> [String] {
                 let before = disk.files()
                 try await nodes.query(text)
-                try await nodes[0].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+                try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
                 return disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
             }
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
@@ -65,12 +65,12 @@ import Testing
             let repaired = nodes[0].machine.host.time.wallSeconds
             let update = try await flushed("UPDATE k.t SET v = 2 WHERE id = 1")
             let healthy = disk.files()
-            _ = try await nodes[0].carryOut { try await $0.parts.engine.compact(files: deletion + update) }
+            _ = try await nodes[0].perform { try await $0.parts.engine.compact(files: deletion + update) }
             let merged = disk.files().filter { $0.hasSuffix(".sst") && !healthy.contains($0) }
             try await nodes.restart(1)
             try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: repaired)
             await nodes[0].stop()
-            for path in merged { disk.vanish(path) }
+            for path in merged { disk.deleteFile(path) }
             try await nodes.restart(0)
             try await nodes.wait(30)
             #expect(try await nodes.count(.all) == 0)
@@ -80,14 +80,14 @@ import Testing
     @Test(arguments: [false, true]) func aHintFromBeforeTheWatermarkAsksForAnotherRepair(isRepaired: Bool) throws {
         try OperatedCluster.run(["a", "a"], replication: "2", settings: ["hinted_handoff_enabled": "true"]) { nodes in
             let table = try table(nodes)
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
             try await nodes.wait(15)
             try await nodes.fill(.one)
             try await nodes.restart(1)
             let seconds: Int64 = nodes[1].machine.host.time.wallSeconds - (isRepaired ? 0 : 60)
             try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(30)
             #expect(try await nodes.count(at: 1, .nodeLocal) == OperatedCluster.rowCount)
             #expect(nodes[1].running?.parts.repair.missed.contains(table, .minimum ... .maximum) == isRepaired)
@@ -110,7 +110,7 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
             let table = try table(nodes)
             try await nodes.fill(.all)
-            try await nodes[0].carryOut { try await $0.parts.engine.snapshot(named: "s", tables: [table]) }
+            try await nodes[0].perform { try await $0.parts.engine.snapshot(named: "s", tables: [table]) }
             let time = nodes[0].machine.host.time
             try await nodes.cluster.clients.sleep(for: .microseconds(1_001_000 - time.wallMicroseconds % 1_000_000))
             let start: Int64 = time.wallSeconds
@@ -118,7 +118,7 @@ import Testing
             try await nodes[0].command(.work, "/import", query, from: nodes.cluster.clients)
             try await nodes[0].command(.work, "/repair", [("keyspace", "k")], from: nodes.cluster.clients)
             let watermark: Int64 = try watermarks(nodes, 0).watermark(table: table, tokens: Token(1)...Token(1))
-            #expect(watermark + TombstonePurge.standardPropagationDelaySeconds > start)
+            #expect(watermark + TombstonePurge.defaultPropagationDelaySeconds > start)
         }
     }
 }

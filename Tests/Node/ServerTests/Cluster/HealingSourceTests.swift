@@ -59,7 +59,7 @@ import Testing
                 try await nodes.settle(at: index)
             }
             func throttle(_ index: Int, _ rate: Int) async throws {
-                try await nodes[index].carryOut {
+                try await nodes[index].perform {
                     await $0.parts.streams.source.setThroughput(bytesPerSecond: rate, interDatacenter: rate)
                 }
             }

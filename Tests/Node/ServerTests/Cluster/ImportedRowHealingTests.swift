@@ -19,7 +19,7 @@ import Testing
 
     private func noteImport(_ nodes: OperatedCluster) async throws {
         let table = try table(nodes)
-        try await nodes[0].carryOut { node in
+        try await nodes[0].perform { node in
             node.parts.repair.watermarks.noteImport(table)
             try await node.parts.repair.watermarks.save()
         }
@@ -32,18 +32,18 @@ import Testing
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
             try await nodes.kill(1)
             try await nodes.fill(.one)
-            try await nodes[0].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
             let healthy = disk.files()
             let keys = (100..<190).map(String.init).joined(separator: ", ")
             try await nodes.query("DELETE FROM k.t WHERE id IN (\(keys))")
-            try await nodes[0].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
             let tombstones = disk.files().filter { $0.hasSuffix(".sst") && !healthy.contains($0) }
             if isImported { try await noteImport(nodes) }
             try await nodes.restart(1)
             let other = try #require(nodes[1].running).parts
             other.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: other.host.time.wallSeconds)
             await nodes[0].stop()
-            for path in tombstones { disk.vanish(path) }
+            for path in tombstones { disk.deleteFile(path) }
             try await nodes.restart(0)
             try await nodes.wait(30)
             #expect(try await nodes.count(.all) == (isImported ? OperatedCluster.rowCount : 0))
@@ -59,7 +59,7 @@ import Testing
             let watermarks = try #require(nodes[1].running).parts.repair.watermarks
             watermarks.forget(table)
             #expect(watermarks.unrepairedImports(of: table).contains(tokens))
-            #expect(watermarks.watermark(table: table, tokens: tokens) == TokenSeconds.never)
+            #expect(watermarks.watermark(table: table, tokens: tokens) == TokenTimeMap.never)
             watermarks.note(table, tokens, repairedAtSeconds: 1_000)
             #expect(!watermarks.unrepairedImports(of: table).intersects(tokens))
             let former = try #require(nodes[0].running).parts.repair

@@ -26,7 +26,7 @@ import Testing
     private func expectWaitForHealing(_ nodes: OperatedCluster) async throws {
         try await nodes.wait(30)
         var words: [String] = []
-        for index in 0..<2 { words += try await nodes.ring(at: index) { await $0.reports.map(\.words) } }
+        for index in 0..<2 { words += try await nodes.ring(at: index) { await $0.reports.map(\.waitReason) } }
         #expect(words.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(words)")
     }
 
@@ -36,7 +36,7 @@ import Testing
             try await expectWaitForHealing(nodes)
             let parts = try #require(nodes[0].running).parts
             let file = try #require(parts.engine.health.setAside.first { $0.name == "k.t" })
-            #expect(parts.mender.wait(of: file)?.contains("down: \(nodes[2].address.hostText)") == true)
+            #expect(parts.healer.waitReason(of: file)?.contains("down: \(nodes[2].address.hostText)") == true)
             try await nodes.restart(2)
             try await nodes.settle()
             try await nodes.kill(2)

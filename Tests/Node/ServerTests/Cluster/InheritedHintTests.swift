@@ -31,14 +31,14 @@ import Testing
             try await nodes.kill(2)
             try await nodes.fill(.any)
             try await nodes.restart(1)
-            #expect(try await nodes[0].carryOut { try await $0.decommission(isForced: true) })
+            #expect(try await nodes[0].perform { try await $0.decommission(isForced: true) })
             try await nodes.kill(0, 1)
             try await nodes.restart(1)
-            try await nodes[1].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[1].perform { await $0.parts.delivery.pause() }
             try await nodes.restart(2)
             if wipe == .truncate { try await nodes.query("TRUNCATE k.t", at: 2) }
             if wipe == .recreate { try await recreate(nodes, at: 2) }
-            try await nodes[1].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[1].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(15)
             #expect(try await nodes.count(at: 2, .all) == (wipe == .nothing ? all : 0))
         }
@@ -46,14 +46,14 @@ import Testing
 
     @Test func aFormerReplicaThatLearnedLateOfARecreationForwardsHints() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             try await nodes.kill(1)
             try await recreate(nodes)
             try await nodes.fill(.any)
             try await nodes.restart(1)
             try await nodes.alter("'c': 1")
             try await nodes.settle()
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(30)
             #expect(try await nodes.count(at: 2, .all) == all)
         }
@@ -64,7 +64,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "b", "c", "c"], replication: "'b': 1", settings: hints) { nodes in
             try await nodes.kill(2)
             for other in [1, 3, 4] { delay(from: 0, to: other, .milliseconds(300), nodes) }
-            async let hasLeft = nodes[0].carryOut { try await $0.decommission(isForced: true) }
+            async let hasLeft = nodes[0].perform { try await $0.decommission(isForced: true) }
             var count = 0
             while count < 2_000,
                 (try? await nodes.query("INSERT INTO k.t (id, v) VALUES (\(count), 1)", at: 0, .any)) != nil
@@ -86,11 +86,11 @@ import Testing
             try await nodes.fill(.any)
             try await nodes.wait(11)
             delay(from: 0, to: 3, .seconds(1), nodes)
-            try await nodes[0].carryOut { await $0.parts.delivery.leave(to: successor) }
+            try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
             try await nodes.ring(at: 4) { try await $0.assassinate(dead) }
             delay(from: 0, to: 3, .milliseconds(1), nodes)
             try await nodes.wait(40)
-            #expect(try await nodes[0].carryOut { await $0.parts.hints.backlog() }.isEmpty)
+            #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.isEmpty)
             #expect(try await nodes.count(at: 3, .all) == all)
         }
     }
@@ -120,8 +120,8 @@ import Testing
             let disk = nodes[0].machine.disk
             (disk.faults.failingPathPart, disk.faults.failureProbability) = (".hints", 1)
             try await nodes.restart(0, 1)
-            #expect(try await nodes[0].carryOut { await $0.parts.hints.backlog() }.map(\.fileCount) == [1])
-            async let hasLeft = nodes[0].carryOut { try await $0.decommission(isForced: true) }
+            #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.map(\.fileCount) == [1])
+            async let hasLeft = nodes[0].perform { try await $0.decommission(isForced: true) }
             try await nodes.wait(15)
             if recovers { disk.faults = DiskFaults() }
             #expect(try await hasLeft)

@@ -41,8 +41,8 @@ import Testing
             try await nodes.fill(.all)
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
             // Without self-healing, the range stays incomplete after the stream.
-            try await nodes[1].carryOut { node in
-                await node.parts.mender.stop()
+            try await nodes[1].perform { node in
+                await node.parts.healer.stop()
                 try await node.parts.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
             }
             try await nodes.throttle(to: 0)

@@ -37,11 +37,11 @@ import Testing
     private func repair(_ nodes: OperatedCluster) async throws -> [String] {
         let (table, disk) = (try table(nodes), nodes[1].machine.disk)
         let before = disk.files()
-        try await nodes[1].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+        try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
         let files = disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
         try await nodes.wait(5)
         try await nodes[0].command(.work, "/repair", [("keyspace", "k")], from: nodes.cluster.clients)
-        try await nodes[1].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+        try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
         try await nodes.wait(2)
         return files
     }
@@ -49,14 +49,14 @@ import Testing
     private func purgeAndLose(_ files: [String], _ nodes: OperatedCluster) async throws {
         let table = try table(nodes)
         try await nodes.wait(110)
-        try await nodes[0].carryOut {
+        try await nodes[0].perform {
             try await $0.parts.engine.flush(tables: [table])
             try await $0.parts.engine.compact(table: table)
         }
         let tombstones = "SELECT tombstones FROM system_views.tombstones WHERE keyspace_name = 'k'"
         #expect(try await rows(nodes, at: 0, tombstones).isEmpty)
         await nodes[1].stop()
-        for path in files { nodes[1].machine.disk.vanish(path) }
+        for path in files { nodes[1].machine.disk.deleteFile(path) }
         try await nodes.restart(1)
         try await nodes.wait(30)
     }
@@ -68,7 +68,7 @@ import Testing
                 "DROP TABLE k.t",
                 "CREATE TABLE k.t (id int, c int, v int, s int static, m map<int, int>, PRIMARY KEY (id, c)) WITH "
                     + Self.options)
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
             try await nodes.wait(15)
             for id in 0..<9 {
@@ -86,7 +86,7 @@ import Testing
                 "INSERT INTO k.t (id, c, v, m) VALUES (7, 1, 2, null) USING TTL 1",
                 "DELETE FROM k.t USING TIMESTAMP 1 WHERE id = 8", at: 0, .all)
             let files = isRepaired ? try await repair(nodes) : []
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(30)
             let expected = try await rows(nodes, at: 0)
             if isRepaired { try await purgeAndLose(files, nodes) }
@@ -99,14 +99,14 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "2", settings: ["hinted_handoff_enabled": "true"]) { nodes in
             try await nodes.query(
                 "DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, n counter) WITH " + Self.options)
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
             try await nodes.wait(15)
             try await nodes.query("UPDATE k.t SET n = n + 1 WHERE id = 1")
             try await nodes.restart(1)
             try await nodes.query("UPDATE k.t SET n = n + 2 WHERE id = 1", at: 1, .all)
             #expect(try await rows(nodes, at: 1) != rows(nodes, at: 0))
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(30)
             #expect(try await rows(nodes, at: 1) == rows(nodes, at: 0))
         }
@@ -119,7 +119,7 @@ import Testing
             let files = try await repair(nodes)
             let batch = StoredBatch(
                 id: UUID(high: 0x1000, low: 1), mutations: try [1, 2].map { insert($0, try table(nodes)) })
-            try await nodes[keeper].carryOut { try await $0.parts.coordination.batchLog.store(batch) }
+            try await nodes[keeper].perform { try await $0.parts.coordination.batchLog.store(batch) }
             try await purgeAndLose(files, nodes)
             #expect(try await nodes.count(at: 1, .nodeLocal) == 1)
         }

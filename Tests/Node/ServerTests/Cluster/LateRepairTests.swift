@@ -14,7 +14,7 @@ import Testing
     /// Sends a request from node 2 to node 0.
     private func ask(_ nodes: OperatedCluster, _ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
         let replica = try nodes.id(0)
-        return try await nodes[2].carryOut {
+        return try await nodes[2].perform {
             try await $0.parts.messages.service.request(verb, body, to: replica, timeout: .seconds(5))
         }
     }
@@ -23,10 +23,10 @@ import Testing
     private func prepare(_ nodes: OperatedCluster) async throws -> (table: UUID, request: [UInt8]) {
         try await nodes.fill(.all)
         let table = try #require(nodes[0].running?.parts.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
-        let place = RepairPlace(table: table, tokens: .minimum ... .maximum)
+        let place = RepairScope(table: table, tokens: .minimum ... .maximum)
         _ = try await ask(nodes, .repairCut, CutRequest(place: place, extent: .nothing).encoded())
         let token = Token(ordinal: UInt64(bitPattern: -4_069_959_284_402_364_209) ^ (1 << 63))
-        let entry = UnitEntry(token: token, key: [0, 0, 0, 1], hasHead: true, rows: [[]])
+        let entry = RowFetchEntry(token: token, key: [0, 0, 0, 1], hasHead: true, rows: [[]])
         let answer = try await ask(nodes, .repairFetch, FetchRequest(table: table, entries: [entry]).encoded())
         let request = Fragments.apply(try Fragments.fetched(answer).fragments[...], of: TruncationSpan(), to: table)
         _ = try await ask(nodes, .repairApply, request)
@@ -72,7 +72,7 @@ import Testing
             let (table, request) = try await prepare(nodes)
             try await nodes.wait(10)
             let repairedAt = nodes.cluster.clients.host.time.wallSeconds - 3
-            try await nodes[0].carryOut {
+            try await nodes[0].perform {
                 $0.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: repairedAt)
                 if isVoided { $0.parts.repair.watermarks.forget(table) }
             }

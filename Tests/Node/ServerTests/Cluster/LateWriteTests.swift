@@ -190,9 +190,9 @@ import Testing
             let disk: SimulatedDisk = cluster.nodes[1].machine.disk
             let path: String = try #require(disk.files().first { $0.hasSuffix(".hints") })
             if isRemoved {
-                disk.vanish(path)
+                disk.deleteFile(path)
             } else {
-                disk.plant(Array(disk.contents(of: path)?.dropLast(9) ?? []), at: path)
+                disk.putFile(Array(disk.contents(of: path)?.dropLast(9) ?? []), at: path)
             }
             try await cluster.nodes[1].restart()
             try await cluster.nodes[2].restart()

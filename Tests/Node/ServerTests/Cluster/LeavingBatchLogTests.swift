@@ -31,13 +31,13 @@ import Testing
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
             let disk = nodes[0].machine.disk
             try await interruptBatches(40, nodes)
-            try await nodes[0].carryOut { try await $0.parts.engine.flush() }
+            try await nodes[0].perform { try await $0.parts.engine.flush() }
             await nodes[0].stop()
             try await nodes.restart(2)
             let first = try #require(disk.files().first { $0.hasSuffix(".sst") })
             if isCorrupt { disk.flipBit(0, ofByte: 30, in: first) }
             try await nodes.restart(0)
-            #expect(try await nodes[0].carryOut { try await $0.decommission(isForced: true) })
+            #expect(try await nodes[0].perform { try await $0.decommission(isForced: true) })
             try await nodes.kill(0)
             // Only the batches in the corrupt block are lost.
             let count = try await nodes.count("j.t", at: 2, .all)
@@ -48,10 +48,10 @@ import Testing
     @Test(arguments: [0, 1_024]) func itWaitsForAThrottledReplay(bytesPerSecond: Int) throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
             try await interruptBatches(12, nodes)
-            try await nodes[0].carryOut { $0.parts.coordination.batchLog.setThrottle(bytesPerSecond: bytesPerSecond) }
+            try await nodes[0].perform { $0.parts.coordination.batchLog.setThrottle(bytesPerSecond: bytesPerSecond) }
             try await nodes.restart(2)
             try await nodes.wait(12)
-            #expect(try await nodes[0].carryOut { try await $0.decommission(isForced: true) })
+            #expect(try await nodes[0].perform { try await $0.decommission(isForced: true) })
             try await nodes.kill(0)
             #expect(try await nodes.count("j.t", at: 2, .all) == 12)
         }

@@ -16,7 +16,7 @@ import Testing
             for id in 0..<10 { try await nodes.query("INSERT INTO z.t (id) VALUES (\(id))", at: 0, .quorum) }
             await nodes[0].stop()
             let disk = nodes[0].machine.disk
-            for path in disk.files() where path.hasSuffix(".hints") { disk.vanish(path) }
+            for path in disk.files() where path.hasSuffix(".hints") { disk.deleteFile(path) }
             try await nodes.restart(0, 2)
             try await nodes.wait(15)
             try await nodes.kill(0, 1)

@@ -46,7 +46,7 @@ import Testing
             await #expect(throws: RingChangeRefused.onlyReplica(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.remove(dead) }
             }
-            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid, isForced: true) })
+            #expect(try await nodes[0].perform { try await $0.remove(dead.uuid, isForced: true) })
         }
     }
 
@@ -54,7 +54,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "a", "a", "a"], running: 3, replication: "3") { nodes in
             try await nodes.fill(.all)
             let (one, other) = (try nodes.id(1), try nodes.id(2))
-            await #expect(throws: RingFailure.isHeard(one)) {
+            await #expect(throws: RingFailure.isSeenAlive(one)) {
                 try await nodes.ring { try await $0.recoverVoters(without: [one]) }
             }
             try await nodes.kill(1, 2)
@@ -78,7 +78,7 @@ import Testing
             try await nodes.ring { try await $0.recoverVoters(without: Set(lost)) }
             try await nodes.alter("1")
             try await nodes.letCleanupRun()
-            for node in lost { #expect(try await nodes[0].carryOut { try await $0.remove(node.uuid) }) }
+            for node in lost { #expect(try await nodes[0].perform { try await $0.remove(node.uuid) }) }
             try await nodes.settle()
             #expect(try await nodes.count(.all) == all)
         }
@@ -90,7 +90,7 @@ import Testing
             _ = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
             try await nodes.wait(2)
             let report = try #require(try await nodes.ring { await $0.reports }.first)
-            #expect(report.words.contains("abortdecommission"))
+            #expect(report.waitReason.contains("abortdecommission"))
             await #expect(throws: RingFailure.cannotForceDecommission) {
                 try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
             }
@@ -108,7 +108,7 @@ import Testing
             #expect(failure?.description.contains("nodetool abortdecommission \(dead.uuid)") == true)
             try await nodes.ring { try await $0.abort(change) }
             try await nodes.settle()
-            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid) })
+            #expect(try await nodes[0].perform { try await $0.remove(dead.uuid) })
         }
     }
 
@@ -116,11 +116,11 @@ import Testing
         try OperatedCluster.run(["east", "east", "west", "west", "north"], replication: "'east': 2, 'west': 2") {
             nodes in
             try await nodes.fill(.all)
-            try await nodes[1].carryOut { try await $0.parts.engine.flush() }
+            try await nodes[1].perform { try await $0.parts.engine.flush() }
             try await nodes.kill(2, 3)
             await nodes[1].stop()
             let disk = nodes[1].machine.disk
-            for path in disk.files() where path.hasSuffix(".sst") { disk.vanish(path) }
+            for path in disk.files() where path.hasSuffix(".sst") { disk.deleteFile(path) }
             try await nodes.restart(1)
             try await nodes.alter("'east': 2")
             try await nodes.settle()
@@ -162,7 +162,7 @@ import Testing
             }
             try await nodes.wait(45)
             let report = try #require(try await nodes.ring { await $0.reports }.first)
-            #expect(report.words.contains("forceringchange"))
+            #expect(report.waitReason.contains("forceringchange"))
             try await nodes.replace(5, by: 7)
             try await first.value()
             try await nodes.kill(3)

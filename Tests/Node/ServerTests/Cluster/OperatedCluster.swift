@@ -21,7 +21,7 @@ struct OperatedCluster: Sendable {
     /// Starts the first `running` nodes, creates the table and runs `body`.
     static func run(
         _ datacenters: [String], running: Int? = nil, replication: String, settings: [String: String] = [:],
-        formats: Formats = .newest, shardCount: Int = 1,
+        formats: FormatVersion = .newest, shardCount: Int = 1,
         _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
     ) throws {
         let quiet = ["continuous_repair": "false", "hinted_handoff_enabled": "false", "num_tokens": "4"]
@@ -89,7 +89,7 @@ struct OperatedCluster: Sendable {
     /// Limits the streams of all nodes that are up; 0 lifts the limit.
     func throttle(to bytesPerSecond: Int) async throws {
         for node in cluster.nodes where node.isUp {
-            try await node.carryOut {
+            try await node.perform {
                 await $0.parts.streams.source.setThroughput(
                     bytesPerSecond: bytesPerSecond, interDatacenter: bytesPerSecond)
             }
@@ -109,10 +109,10 @@ struct OperatedCluster: Sendable {
 
     /// Flushes a node and restarts it without its SSTables.
     func loseFiles(of index: Int) async throws {
-        try await self[index].carryOut { try await $0.parts.engine.flush() }
+        try await self[index].perform { try await $0.parts.engine.flush() }
         await self[index].stop()
         let disk = self[index].machine.disk
-        for path in disk.files() where path.hasSuffix(".sst") { disk.vanish(path) }
+        for path in disk.files() where path.hasSuffix(".sst") { disk.deleteFile(path) }
         try await restart(index)
     }
 
@@ -131,12 +131,12 @@ struct OperatedCluster: Sendable {
     func ring<Value: Sendable>(
         at index: Int = 0, _ body: @escaping @Sendable (RingOperations) async throws -> Value
     ) async throws -> Value {
-        try await self[index].carryOut { try await body($0.parts.ring) }
+        try await self[index].perform { try await body($0.parts.ring) }
     }
 
     /// Changes the keyspace `k` in the metadata, past the checks of statements.
     func editKeyspace(_ edit: @escaping @Sendable (inout KeyspaceDefinition) -> Void) async throws {
-        try await self[0].carryOut { node in
+        try await self[0].perform { node in
             _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
                 var (after, schema) = (before, before.schema)
                 guard var keyspace = schema.keyspaces["k"] else { return nil }
@@ -158,7 +158,7 @@ struct OperatedCluster: Sendable {
 
     /// Lets the automatic cleanup run on all nodes that are up.
     func letCleanupRun() async throws {
-        for node in cluster.nodes where node.isUp { try await node.carryOut { try await $0.parts.engine.flush() } }
+        for node in cluster.nodes where node.isUp { try await node.perform { try await $0.parts.engine.flush() } }
         try await wait(70)
     }
 }

@@ -13,7 +13,7 @@ import Testing
 /// Ring changes during which a rebuild runs or another ALTER comes.
 @Suite struct OverlappingChangeTests {
     private func beginSlowRebuild(_ nodes: OperatedCluster) async throws -> LoopWork<Void, any Error> {
-        try await nodes[0].carryOut {
+        try await nodes[0].perform {
             await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: 65_536)
         }
         let host = nodes.cluster.clients.host
@@ -32,7 +32,7 @@ import Testing
 
     private func compact(_ nodes: OperatedCluster) async throws {
         let table = try #require(nodes[1].running?.parts.metadata.current?.schema.table("k", "t")).id
-        try await nodes[1].carryOut {
+        try await nodes[1].perform {
             try await $0.parts.engine.flush()
             try await $0.parts.engine.compact(table: table)
         }

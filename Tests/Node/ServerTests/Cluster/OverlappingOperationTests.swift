@@ -19,30 +19,30 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.keyspace("k")?.sortedTables.first)
             let request = CutRequest(
-                place: RepairPlace(table: table.id, tokens: .minimum ... .maximum), extent: .nothing)
+                place: RepairScope(table: table.id, tokens: .minimum ... .maximum), extent: .nothing)
             let other = try nodes.id(1)
             let cut: @Sendable (Node) async throws -> [UInt8] = {
                 try await $0.parts.messages.service.request(
                     .repairCut, request.encoded(), to: other, timeout: .seconds(5))
             }
-            _ = try await nodes[0].carryOut(cut)
+            _ = try await nodes[0].perform(cut)
             try await nodes.alter("1")
             try await nodes.settle()
-            let refusal = await #expect(throws: MessageFailure.self) { try await nodes[0].carryOut(cut) }
+            let refusal = await #expect(throws: MessageFailure.self) { try await nodes[0].perform(cut) }
             #expect(String(describing: refusal).contains("no longer a replica"))
         }
     }
 
     @Test func aNodeThatStoresNoHintsStillForwardsThoseForRangesThatItLost() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             try await nodes.kill(1)
             try await nodes.fill(.any)
             try await nodes.restart(1)
             try await nodes[1].command(.post, "/hints/disable", from: nodes.cluster.clients)
             try await nodes.alter("'c': 1")
             try await nodes.settle()
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(40)
             #expect(try await nodes.count(at: 2, .all) == all)
         }
@@ -58,7 +58,7 @@ import Testing
             try await nodes.kill(4)
             try await nodes.fill(at: 3, .any)
             for index in 0..<3 { try await nodes[index].command(.post, "/hints/disable", from: nodes.cluster.clients) }
-            #expect(try await nodes[3].carryOut { try await $0.decommission() })
+            #expect(try await nodes[3].perform { try await $0.decommission() })
             try await nodes.restart(4)
             try await nodes.wait(30)
             #expect(try await nodes.count(at: 4, .all) == all)

@@ -22,7 +22,7 @@ import Testing
                 try await nodes.alter(replication)
                 try await nodes.settle()
             }
-            try await nodes[0].carryOut {
+            try await nodes[0].perform {
                 await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             let host = nodes.cluster.clients.host
@@ -51,7 +51,7 @@ import Testing
         try OperatedCluster.run(["east", "west"], replication: "'east': 1, 'west': 1") { nodes in
             try await nodes.fillLarge()
             try await nodes.query("ALTER TABLE k.large WITH gc_grace_seconds = 0")
-            try await nodes[0].carryOut {
+            try await nodes[0].perform {
                 await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             let host = nodes.cluster.clients.host
@@ -64,7 +64,7 @@ import Testing
             for id in 0..<40 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)") }
             try await nodes.wait(2)
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "large")).id
-            try await nodes[0].carryOut {
+            try await nodes[0].perform {
                 try await $0.parts.engine.flush()
                 try await $0.parts.engine.compact(table: table)
             }

@@ -18,16 +18,16 @@ import Testing
             try await nodes.query("INSERT INTO k.r (id) VALUES (1)" + (isOld ? " USING TIMESTAMP 1" : ""))
             try nodes[1].configuration.set("hinted_handoff_enabled", "true")
             try await nodes.restart(1)
-            try await nodes[1].carryOut { await $0.parts.delivery.pause() }
-            try await nodes[0].carryOut {
+            try await nodes[1].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform {
                 await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             try await nodes.alter("'east': 2, 'west': 1")
             #expect(try await nodes.count("k.r", .quorum) == 1)
             try await nodes.settle()
-            try await nodes[1].carryOut { await $0.parts.delivery.resume() }
+            try await nodes[1].perform { await $0.parts.delivery.resume() }
             try await nodes.wait(15)
-            let counters = try await nodes[1].carryOut { await $0.parts.delivery.currentCounters() }
+            let counters = try await nodes[1].perform { await $0.parts.delivery.currentCounters() }
             #expect(counters.expired == 1)
             #expect(counters.delivered == 0)
         }

@@ -67,7 +67,7 @@ import Testing
             try await nodes.kill(2)
             try await nodes.alter("3")
             let report = try #require(try await nodes.ring(at: 1) { await $0.reports }.first)
-            #expect(report.isQueued && report.words.contains("\(dead)") && report.words.contains("forceringchange"))
+            #expect(report.isQueued && report.waitReason.contains("\(dead)") && report.waitReason.contains("forceringchange"))
             try await nodes.replace(2, by: 3)
             try await nodes.settle()
             try await nodes.kill(0, 1)
@@ -100,7 +100,7 @@ import Testing
         }
         try await nodes.wait(2)
         for node in nodes.cluster.nodes {
-            try await node.carryOut { node in
+            try await node.perform { node in
                 let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
                 try await node.parts.engine.flush()
                 try await node.parts.engine.compact(table: table.id)
@@ -185,7 +185,7 @@ import Testing
             try await nodes.fill(.one)
             try await nodes[1].start()
             try await Self.deleteAndPurge(nodes)
-            #expect(try await nodes[1].carryOut { try await $0.decommission() })
+            #expect(try await nodes[1].perform { try await $0.decommission() })
             #expect(try await nodes.count(.one) == 0)
         }
     }
@@ -200,7 +200,7 @@ import Testing
             await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.cleanup(nil) }
             }
-            await #expect(throws: RingChangeRefused.keepsUnstreamed(keyspaces: ["k"])) {
+            await #expect(throws: RingChangeRefused.retainsUnstreamed(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.decommission(isForced: false) }
             }
             try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: nil) }
@@ -215,7 +215,7 @@ import Testing
             try await nodes.fill(.one)
             try await nodes[1].start()
             try await Self.deleteAndPurge(nodes)
-            #expect(try await nodes[1].carryOut { try await $0.decommission() })
+            #expect(try await nodes[1].perform { try await $0.decommission() })
             #expect(try await nodes.count(.one) == 0)
         }
     }
@@ -226,7 +226,7 @@ import Testing
             try await nodes.fill(.one)
             try await nodes[1].start()
             try await nodes.letCleanupRun()
-            #expect(try await nodes[1].carryOut { try await $0.decommission(isForced: true) })
+            #expect(try await nodes[1].perform { try await $0.decommission(isForced: true) })
             #expect(try await nodes.count(.one) == all)
         }
     }

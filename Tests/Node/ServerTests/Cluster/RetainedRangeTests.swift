@@ -113,7 +113,7 @@ import Testing
         throws
     {
         try withRetainedRows(["a", "a"], replication: "'a': 2") { nodes, table in
-            try await nodes[2].carryOut { node in
+            try await nodes[2].perform { node in
                 node.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: 1_000)
             }
             if way == "rebuild while down" {
@@ -128,7 +128,7 @@ import Testing
             try await nodes.settle()
             if !nodes[2].isUp { try await nodes.restart(2) }
             let watermarks = try #require(nodes[2].running).parts.repair.watermarks
-            #expect(watermarks.watermark(table: table, range: .wholeRing) == TokenSeconds.never)
+            #expect(watermarks.watermark(table: table, range: .wholeRing) == TokenTimeMap.never)
         }
     }
 
@@ -140,7 +140,7 @@ import Testing
             try await nodes.alter("'\(names[former])': 1")
             try await nodes.settle()
             try await nodes.fillLarge()
-            try await nodes[former].carryOut {
+            try await nodes[former].perform {
                 await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             try await nodes.alter("'\(names[new])': 1")
@@ -175,7 +175,7 @@ import Testing
     @Test func anOnlyReplicaReleasesTheRangesThatItOwns() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let id = try nodes.id(0)
-            _ = try await nodes[0].carryOut { node in
+            _ = try await nodes[0].perform { node in
                 try await node.parts.metadata.change(timeout: .seconds(10)) { before in
                     var after = before
                     after.retained["k", id].unstreamed = .wholeRing

@@ -13,7 +13,7 @@ import Testing
 /// Ranges that return to a node that has had them before.
 @Suite struct ReturningRangeTests {
     private func throttle(_ node: SimulatedNode, to bytesPerSecond: Int) async throws {
-        try await node.carryOut {
+        try await node.perform {
             await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: bytesPerSecond)
         }
     }
@@ -59,7 +59,7 @@ import Testing
             for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
             try await nodes.wait(2)
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
-            try await nodes[0].carryOut {
+            try await nodes[0].perform {
                 try await $0.parts.engine.flush()
                 try await $0.parts.engine.compact(table: table)
             }
@@ -83,7 +83,7 @@ import Testing
             }
             try await nodes.wait(1)
             for tokens in [[source.tokens[0]], source.tokens] {
-                try await nodes[0].carryOut { node in
+                try await nodes[0].perform { node in
                     _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
                         var (after, moved) = (before, source)
                         moved.tokens = tokens

@@ -65,7 +65,7 @@ import Testing
     @Test func aNodeThatLeavesHandsOverWhatItHas() throws {
         let cluster = try loaded(seed: 12, nodeCount: 4, running: 4)
         try cluster.run { cluster in
-            let isDone: Bool = try await cluster.nodes[1].carryOut { try await $0.decommission() }
+            let isDone: Bool = try await cluster.nodes[1].perform { try await $0.decommission() }
             #expect(isDone)
             cluster.nodes[1].kill()
             #expect(cluster.nodes[0].running?.owners.count == 3)
@@ -131,7 +131,7 @@ import Testing
             let id = try #require(cluster.nodes[3].running?.hostID)
             cluster.nodes[3].kill()
             try await cluster.clients.sleep(for: .seconds(15))
-            let isDone: Bool = try await cluster.nodes[0].carryOut { try await $0.remove(id) }
+            let isDone: Bool = try await cluster.nodes[0].perform { try await $0.remove(id) }
             #expect(isDone)
             #expect(try await RingTests.count(cluster, at: 1, .all) == RingTests.rowCount)
         }

@@ -34,15 +34,15 @@ import Testing
         let settings = ["hinted_handoff_enabled": "true", "hinted_handoff_throttle": "24KiB"]
         try OperatedCluster.run(["a", "a", "a"], replication: "1", settings: settings) { nodes in
             try await nodes.query("CREATE TABLE k.large (id int PRIMARY KEY, v text)")
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.parts.delivery.pause() }
             try await nodes.kill(2)
             let value = String(repeating: "v", count: 60_000)
             for id in 0..<60 {
                 try await nodes.query("INSERT INTO k.large (id, v) VALUES (\(id), '\(value)')", at: 0, .any)
             }
             try await nodes.restart(2)
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
-            #expect(try await nodes[0].carryOut { try await $0.decommission() })
+            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            #expect(try await nodes[0].perform { try await $0.decommission() })
             try await nodes.kill(0)
             #expect(try await nodes.count("k.large", at: 1, .all) == 60)
         }

@@ -20,9 +20,9 @@ import Testing
             "ALTER TABLE k.t WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}")
         for _ in 0..<4 {
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 0)", .all)
-            try await cluster.nodes[0].carryOut { try await $0.parts.engine.flush() }
+            try await cluster.nodes[0].perform { try await $0.parts.engine.flush() }
         }
-        cluster.nodes[0].running?.parts.engine.setSnapshotPace(linksPerSecond: 1)
+        cluster.nodes[0].running?.parts.engine.setSnapshotThrottle(linksPerSecond: 1)
     }
 
     private static func streamBetweenAllNodes(_ cluster: SimulatedCluster) async throws {

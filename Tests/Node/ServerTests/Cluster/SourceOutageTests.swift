@@ -22,7 +22,7 @@ import Testing
             try await nodes.throttle(to: 0)
             try await nodes.wait(100)
             let report = try #require(try await nodes.ring { await $0.reports }.first)
-            #expect(report.words.contains("\(source)") && report.words.contains("forceringchange"))
+            #expect(report.waitReason.contains("\(source)") && report.waitReason.contains("forceringchange"))
             if returns {
                 try await nodes.restart(1)
             } else {
@@ -58,7 +58,7 @@ import Testing
             try await nodes.alter("'b': 1")
             _ = try await nodes.ring { try await $0.end(of: try await $0.remove(dead)) }
             try await nodes.wait(30)
-            #expect(try await nodes.ring { await $0.reports }.first?.words.contains("no nodes") == true)
+            #expect(try await nodes.ring { await $0.reports }.first?.waitReason.contains("no nodes") == true)
             try await nodes[3].start()
             try await nodes.settle()
             #expect(try await nodes.count(at: 3, .all) == OperatedCluster.rowCount)

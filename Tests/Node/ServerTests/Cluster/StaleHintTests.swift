@@ -50,8 +50,8 @@ import Testing
                 try await nodes.alter("'c': 1", at: 2)
                 try await nodes.settle(at: 2)
             } else if route == .successor {
-                try await nodes[0].carryOut { await $0.parts.delivery.pause() }
-                try await nodes[0].carryOut { await $0.parts.delivery.leave(to: successor) }
+                try await nodes[0].perform { await $0.parts.delivery.pause() }
+                try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
             }
             // The hints are sent before their node has stored the new schema.
             (disk.faults.failingPathPart, disk.faults.failureProbability) = ("metadata", 1)

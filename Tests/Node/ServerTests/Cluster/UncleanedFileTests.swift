@@ -18,23 +18,23 @@ import Testing
             let disk = nodes[0].machine.disk
             try await nodes.fill(.all)
             let before = disk.files()
-            try await nodes[0].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
             let path = try #require(disk.files().first { $0.hasSuffix(".sst") && !before.contains($0) })
             var bytes = try #require(disk.contents(of: path))
             if isCorrupt { bytes[100] ^= 1 }
             try await nodes.alter("1")
             try await nodes.settle()
             // As after a deletion of its rows and a purge.
-            try await nodes[1].carryOut { try await $0.parts.engine.truncate(id: table) }
+            try await nodes[1].perform { try await $0.parts.engine.truncate(id: table) }
             let ownedCount = try await nodes.count(.all)
             try #require((1..<OperatedCluster.rowCount).contains(ownedCount))
             await nodes[0].stop()
-            disk.vanish(path)
+            disk.deleteFile(path)
             try await nodes.restart(0)
             try await nodes.alter("2")
             try await nodes.wait(10)
             await nodes[0].stop()
-            disk.plant(bytes, at: path)
+            disk.putFile(bytes, at: path)
             try await nodes.restart(0)
             try await nodes.wait(30)
             #expect(try nodes.isIncomplete(0) == isCorrupt)

@@ -93,7 +93,7 @@ import Testing
             let topology = Topology(handed, local: former)
             let plan = HealingPlan(
                 .all, [topology.placement(for: .simple(factor: 1))], local: former, givenUp: [],
-                keepers: [(former, TokenRanges.none, TokenRanges.none)], gained: TokenSeconds(), in: topology,
+                keepers: [(former, TokenRanges.none, TokenRanges.none)], gained: TokenTimeMap(), in: topology,
                 isAlive: { _ in true })
             #expect(plan.obstacle(lacking: [new: TokenRanges.none]) == (isStreamed ? nil : .onlyReplica))
         }

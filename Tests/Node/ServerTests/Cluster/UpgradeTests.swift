@@ -5,14 +5,14 @@ import SimulatedHost
 import Simulation
 import Testing
 
-extension Formats {
+extension FormatVersion {
     /// Those of a release to come.
-    fileprivate static let next = Formats(rawValue: newest.rawValue + 1)
+    fileprivate static let next = FormatVersion(rawValue: newest.rawValue + 1)
 }
 
 /// Nodes of this release and of one to come in one cluster: when it goes on to newer formats, and who is refused after that.
 @Suite struct UpgradeTests {
-    private static let present = Int(Formats.newest.rawValue)
+    private static let present = Int(FormatVersion.newest.rawValue)
 
     /// Three nodes, those of `newer` of the release to come and the others of this one.
     private static func started(newer: [Int]) throws -> SimulatedCluster {
@@ -27,7 +27,7 @@ extension Formats {
             .get("/upgrade", as: UpgradeReport.self)
     }
 
-    private static func restart(_ node: SimulatedNode, _ formats: Formats) async throws {
+    private static func restart(_ node: SimulatedNode, _ formats: FormatVersion) async throws {
         await node.stop()
         node.configuration.formats = formats
         try await node.restart()
@@ -38,23 +38,23 @@ extension Formats {
         try cluster.world.run(for: .seconds(600))
         try cluster.run { cluster in
             let mixed: UpgradeReport = try await Self.report(cluster, at: 1)
-            #expect(mixed.written == Self.present && mixed.canGoBack && mixed.goesOnAt == nil)
+            #expect(mixed.written == Self.present && mixed.canRollBack && mixed.switchTime == nil)
             #expect(mixed.nodes.map(\.isWaitedFor) == [true, false, true])
             // One node goes back and comes again.
-            for formats in [Formats.newest, .next] { try await Self.restart(cluster.nodes[1], formats) }
+            for formats in [FormatVersion.newest, .next] { try await Self.restart(cluster.nodes[1], formats) }
             for index in [0, 2] { try await Self.restart(cluster.nodes[index], .next) }
         }
         try cluster.world.run(for: .seconds(10))
         try cluster.run { cluster in
             let waiting: UpgradeReport = try await Self.report(cluster, at: 0)
-            #expect(waiting.written == Self.present && waiting.canGoBack && waiting.goesOnAt != nil)
+            #expect(waiting.written == Self.present && waiting.canRollBack && waiting.switchTime != nil)
             #expect(waiting.nodes.allSatisfy { !$0.isWaitedFor })
         }
         try cluster.world.run(for: .seconds(60))
         try cluster.run { cluster in
             for index in 0..<3 {
                 let done: UpgradeReport = try await Self.report(cluster, at: index)
-                #expect(done.written == Self.present + 1 && !done.canGoBack && done.goesOnAt == nil, "node \(index)")
+                #expect(done.written == Self.present + 1 && !done.canRollBack && done.switchTime == nil, "node \(index)")
             }
         }
     }
@@ -112,7 +112,7 @@ extension Formats {
         ])
         let run = try SimulationRun(seed: seed, options: options)
         let report: RunReport = try run.report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
         try run.cluster.world.run(for: .seconds(10))
         #expect(run.cluster.nodes.allSatisfy { $0.logLines.contains { $0.contains("upgraded its formats: nodes") } })

@@ -98,7 +98,7 @@ import Testing
                 let start = "\(setting.contains("_warn") ? "warning" : "error") Guardrail \(guardrail) violated: "
                 for outcome in try await outcomes() { #expect(outcome.hasPrefix(start), "\(setting): \(text)") }
                 #expect(try await root.outcome(text, options) == "ok")
-                try await cluster.set(setting, Settings.named(setting)?.standard ?? "")
+                try await cluster.set(setting, Settings.named(setting)?.defaultValue ?? "")
             }
         }
     }
@@ -145,7 +145,7 @@ import Testing
                 let outcome = try await ann.outcome(text)
                 #expect(outcome.hasPrefix("error Guardrail \(guardrail) violated: "), "\(text)")
                 #expect(try await root.outcome(text) == "ok")
-                try await cluster.set(setting, Settings.named(setting)?.standard ?? "")
+                try await cluster.set(setting, Settings.named(setting)?.defaultValue ?? "")
             }
         }
     }

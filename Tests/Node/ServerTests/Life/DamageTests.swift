@@ -27,7 +27,7 @@ import Testing
             let disk: SimulatedDisk = broken.machine.disk
             let files: [String] = disk.files().filter { $0.hasSuffix(".sst") }
             let path: String = try #require(files.max { disk.size(of: $0) < disk.size(of: $1) })
-            if isMissing { disk.vanish(path) } else { disk.flipBit(3, ofByte: 600, in: path) }
+            if isMissing { disk.deleteFile(path) } else { disk.flipBit(3, ofByte: 600, in: path) }
             try await broken.restart()
             // Whoever asks this node gets every row, from others as long as it does not have it.
             for _ in 0..<2 {
@@ -40,7 +40,7 @@ import Testing
                 reader.close()
                 try await cluster.clients.sleep(for: .seconds(60))
             }
-            let left: Int = try await broken.carryOut { $0.engine.health.setAside.count }
+            let left: Int = try await broken.perform { $0.engine.health.setAside.count }
             #expect(left == 0)
             #expect(broken.logLines.contains { $0.contains("Restored the data of a corrupt SSTable") })
         }

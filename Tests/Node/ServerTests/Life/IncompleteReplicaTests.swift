@@ -42,15 +42,15 @@ import Testing
 
     private static func lose(_ path: String, of node: SimulatedNode) async {
         await node.stop()
-        node.machine.disk.vanish(path)
+        node.machine.disk.deleteFile(path)
     }
 
     private static func admin(_ node: SimulatedNode) -> AdminClient {
-        AdminClient("127.0.0.1", port: 7_199, host: node.machine.host).patient(for: .seconds(120))
+        AdminClient("127.0.0.1", port: 7_199, host: node.machine.host).withTimeout(for: .seconds(120))
     }
 
     private static func incomplete(_ node: SimulatedNode) async throws -> [String] {
-        try await node.carryOut { $0.engine.health.incompleteTables }
+        try await node.perform { $0.engine.health.incompleteTables }
     }
 
     /// Runs an operation and returns why it has failed; nil if it has not.
@@ -179,7 +179,7 @@ import Testing
             let node: SimulatedNode = cluster.nodes[0]
             await cluster.nodes[2].stop()
             node.kill()
-            for path in node.machine.disk.files() where path.contains("commitlog-0") { node.machine.disk.vanish(path) }
+            for path in node.machine.disk.files() where path.contains("commitlog-0") { node.machine.disk.deleteFile(path) }
             try node.configuration.set("commit_failure_policy", "ignore")
             try await node.restart()
             try await cluster.clients.sleep(for: .seconds(20))

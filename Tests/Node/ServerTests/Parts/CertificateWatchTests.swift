@@ -111,7 +111,7 @@ import Testing
         #expect(news().isEmpty)
         for path in ["/node.pem", "/node.key"] { try write(end + 1, to: path) }
         try world.run(for: .seconds(61))
-        #expect(certificates.ends.map(\.seconds) == [end + 1])
+        #expect(certificates.expiries.map(\.seconds) == [end + 1])
         let said: [String] = news()
         #expect(said.count == 1 && said[0].contains("Reloaded changed certificates"), "\(said)")
         #expect(said.first?.contains("port=clients") == true, "\(said)")
@@ -123,7 +123,7 @@ import Testing
         try write(end + 1, to: "/node.pem")
         try world.run(for: .seconds(61))
         #expect(news().isEmpty)
-        #expect(certificates.ends.map(\.seconds) == [end])
+        #expect(certificates.expiries.map(\.seconds) == [end])
         try world.run(for: .seconds(600))
         let said: [String] = news()
         #expect(said.count == 1 && said[0].contains("the previous certificate remains in use"), "\(said)")
@@ -131,7 +131,7 @@ import Testing
         try write(end + 1, to: "/node.key")
         try world.run(for: .seconds(61))
         #expect(news().count == 1)
-        #expect(certificates.ends.map(\.seconds) == [end + 1])
+        #expect(certificates.expiries.map(\.seconds) == [end + 1])
     }
 
     @Test func anEndIsWarnedOfOnceADayFromThirtyDaysAheadOn() throws {
@@ -145,16 +145,16 @@ import Testing
     }
 
     @Test func whatHasEndedIsAnError() {
-        var news = CertificateNews()
-        let end = NodeCertificates.End(port: .nodes, setting: "x", seconds: 1_000)
-        #expect(news.ends(end, at: 1_000) == .endsSoon)
-        #expect(news.ends(end, at: 1_001) == nil)
-        #expect(news.ends(end, at: 1_000 + CertificateNews.warningInterval) == .hasEnded)
+        var news = CertificateLogPolicy()
+        let end = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 1_000)
+        #expect(news.checkExpiry(end, at: 1_000) == .expiresSoon)
+        #expect(news.checkExpiry(end, at: 1_001) == nil)
+        #expect(news.checkExpiry(end, at: 1_000 + CertificateLogPolicy.warningInterval) == .expired)
         // A new one that ends soon too is told of at once.
-        let next = NodeCertificates.End(port: .nodes, setting: "x", seconds: 100_000)
-        #expect(news.ends(next, at: 87_401) == .endsSoon)
-        let later = NodeCertificates.End(port: .nodes, setting: "x", seconds: 87_401 + CertificateNews.warningSeconds)
-        #expect(news.ends(later, at: 87_401) == nil)
+        let next = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 100_000)
+        #expect(news.checkExpiry(next, at: 87_401) == .expiresSoon)
+        let later = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 87_401 + CertificateLogPolicy.warningSeconds)
+        #expect(news.checkExpiry(later, at: 87_401) == nil)
     }
 
     // MARK: Certificates of clients

@@ -7,7 +7,7 @@ import Testing
     private func take(
         _ variables: [String: String], into configuration: inout NodeConfiguration
     ) throws(ConfigurationError) -> [String] {
-        try EnvironmentSettings(variables.map { ($0.key, $0.value) }).take(into: &configuration)
+        try EnvironmentSettings(variables.map { ($0.key, $0.value) }).load(into: &configuration)
     }
 
     @Test func everySettingHasAVariableOfItsOwn() throws {

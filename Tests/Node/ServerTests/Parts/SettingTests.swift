@@ -9,7 +9,7 @@ import Testing
     private func kept(_ name: String, _ text: String) throws -> String {
         var configuration = NodeConfiguration()
         try configuration.set(name, text)
-        return configuration.text(of: try #require(Settings.named(Settings.current(name))))
+        return configuration.text(of: try #require(Settings.named(Settings.canonicalName(name))))
     }
 
     private func refusal(_ name: String, _ text: String = "x") -> String {
@@ -81,11 +81,11 @@ import Testing
 
     @Test func aFailedStartIsOneSentence() {
         #expect(
-            StartFailure.sentence(DiskError.locked(path: "/data"))
+            StartFailure.message(DiskError.locked(path: "/data"))
                 == "The directory /data is in use by another process, possibly another node; choose another with "
                 + "data_file_directories (--data-dir).")
-        #expect(StartFailure.sentence(DiskError.notFound(path: "/x")) == "'/x' does not exist.")
-        #expect(StartFailure.sentence(StorageError.outOfSpace("/data/log")) == "No space is left for /data/log.")
-        #expect(StartFailure.sentence(ConfigurationError("It is wrong.")) == "It is wrong.")
+        #expect(StartFailure.message(DiskError.notFound(path: "/x")) == "'/x' does not exist.")
+        #expect(StartFailure.message(StorageError.outOfSpace("/data/log")) == "No space is left for /data/log.")
+        #expect(StartFailure.message(ConfigurationError("It is wrong.")) == "It is wrong.")
     }
 }

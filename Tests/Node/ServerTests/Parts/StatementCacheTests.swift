@@ -18,10 +18,10 @@ import Testing
     @Test func theStatementThatWasUsedLongestAgoGoesFirst() {
         var cache = StatementCache(byteLimit: 1 << 20, countLimit: 3)
         let all = ["a", "b", "c", "d", "e"].map { statement($0) }
-        for one in all[..<3] { #expect(cache.keep(one, [one.id]).isEmpty) }
+        for one in all[..<3] { #expect(cache.insert(one, [one.id]).isEmpty) }
         _ = cache.find(all[0].id)
-        #expect(names(cache.keep(all[3], [all[3].id])) == ["b"])
-        #expect(names(cache.keep(all[4], [all[4].id])) == ["c"])
+        #expect(names(cache.insert(all[3], [all[3].id])) == ["b"])
+        #expect(names(cache.insert(all[4], [all[4].id])) == ["c"])
         #expect(cache.find(all[0].id) != nil && cache.find(all[1].id) == nil && cache.count == 3)
     }
 
@@ -29,11 +29,11 @@ import Testing
         let one = statement("a")
         let size: Int = StatementCache.byteCount(of: one)
         var cache = StatementCache(byteLimit: 2 * size)
-        for name in ["a", "b"] { #expect(cache.keep(statement(name), [statement(name).id]).isEmpty) }
+        for name in ["a", "b"] { #expect(cache.insert(statement(name), [statement(name).id]).isEmpty) }
         #expect(cache.byteCount == 2 * size)
-        #expect(names(cache.keep(statement("c"), [statement("c").id])) == ["a"])
+        #expect(names(cache.insert(statement("c"), [statement("c").id])) == ["a"])
         let large = statement(String(repeating: "x", count: 10_000))
-        #expect(cache.keep(large, [large.id]).isEmpty)
+        #expect(cache.insert(large, [large.id]).isEmpty)
         #expect(cache.find(large.id) == nil && cache.count == 2, "what is larger than the cache displaces nothing")
     }
 
@@ -41,17 +41,17 @@ import Testing
         var cache = StatementCache(byteLimit: 1 << 20, countLimit: 1)
         let (first, second) = (statement("a"), statement("b"))
         let other = StatementID(text: "a", keyspace: "k")
-        _ = cache.keep(first, [first.id, other])
+        _ = cache.insert(first, [first.id, other])
         #expect(cache.find(other) === first && cache.count == 1)
-        _ = cache.keep(second, [second.id])
+        _ = cache.insert(second, [second.id])
         #expect(cache.find(first.id) == nil && cache.find(other) == nil)
     }
 
     @Test func keepingAStatementAgainReplacesIt() {
         var cache = StatementCache(byteLimit: 1 << 20)
         let (first, again) = (statement("a"), statement("a"))
-        _ = cache.keep(first, [first.id])
-        #expect(cache.keep(again, [again.id]).isEmpty)
+        _ = cache.insert(first, [first.id])
+        #expect(cache.insert(again, [again.id]).isEmpty)
         #expect(cache.find(first.id) === again && cache.count == 1)
         #expect(cache.byteCount == StatementCache.byteCount(of: again))
     }
@@ -76,7 +76,7 @@ import Testing
                 var dropped: [String] = []
                 if model.count == 7 { dropped.append(model.removeFirst()) }
                 model.append(one.text)
-                #expect(names(cache.keep(one, [one.id])) == dropped, "seed \(seed)")
+                #expect(names(cache.insert(one, [one.id])) == dropped, "seed \(seed)")
             default:
                 let parity: Int = generator.below(2)
                 let wanted: (String) -> Bool = { ($0.utf8.last ?? 0) % 2 == parity }

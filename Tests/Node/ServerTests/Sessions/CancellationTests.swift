@@ -124,7 +124,7 @@ import Testing
         }
         let executors = try #require(cluster.node.running).parts.group.executors
         func running() -> ReadCancellation? {
-            executors.flatMap { $0.registry?.statements ?? [] }.first?.statement.cancellation
+            executors.flatMap { $0.clientServices.value.registry.statements }.first?.statement.cancellation
         }
         func steps(_ text: String, cancels: Bool) throws -> Int {
             client.send(

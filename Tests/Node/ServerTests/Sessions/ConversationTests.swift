@@ -51,7 +51,7 @@ import Testing
                 try await cluster.clients.sleep(for: .milliseconds(50))
                 // The others are answered in versions that this client cannot read.
                 if number > 6 {
-                    let message: String = client.answers.first?.error?.message ?? ""
+                    let message: String = client.responses.first?.error?.message ?? ""
                     #expect(message.contains("5/v5"))
                 }
                 client.close()
@@ -115,7 +115,7 @@ import Testing
                 #expect(event.stream == -1)
                 #expect(try event.decoded() == .event(.schema(expected)))
             }
-            #expect(deaf.answers.count == 1, "READY and nothing else")
+            #expect(deaf.responses.count == 1, "READY and nothing else")
         }
     }
 

@@ -26,7 +26,7 @@ import Testing
                 }
                 try await cluster.clients.sleep(for: .milliseconds(20))
                 client.close()
-                #expect(client.confusion == nil, "seed \(seed), \(dialect.testDescription)")
+                #expect(client.parseError == nil, "seed \(seed), \(dialect.testDescription)")
                 #expect(try await good.query("SELECT v FROM k.t WHERE id = 1").error == nil, "seed \(seed)")
             }
         }

@@ -183,7 +183,7 @@ import Testing
             for columnCount in [1, 3] {
                 let values: [BoundValue] = [NodeFixture.int(1), NodeFixture.text("a")]
                 client.send(client.executions(insert, [values], options: options))
-                let answer: WireAnswer = try await client.next()
+                let answer: WireResponse = try await client.next()
                 guard case .rows(let rows) = try answer.decoded() else {
                     Issue.record("no rows")
                     return

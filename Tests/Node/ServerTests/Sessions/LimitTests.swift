@@ -123,7 +123,7 @@ import Testing
     }
 
     /// More than the limits allow at once, as requests of the cold path that take a while.
-    private func overload(_ dialect: Dialect, options: [String: String]) throws -> [WireAnswer] {
+    private func overload(_ dialect: Dialect, options: [String: String]) throws -> [WireResponse] {
         let cluster = try NodeFixture.started(
             settings: [
                 "native_transport_max_request_data_in_flight_per_ip": "64KiB",

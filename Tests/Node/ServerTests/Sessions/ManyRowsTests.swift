@@ -80,7 +80,7 @@ import Testing
             var model = Model(client: client, generator: SeededGenerator(seed: seed), key: key)
             let scattered: [Int] = (0..<900).filter { _ in model.generator.oneIn(12) }
             for (numbers, oddity) in [(Array(0..<500), 200), (Array(480..<800), 100), (scattered, 8)] {
-                try await cluster.node.carryOut { try await $0.engine.flush() }
+                try await cluster.node.perform { try await $0.engine.flush() }
                 try await model.change(numbers, oddity: oddity)
                 try await cluster.clients.sleep(for: .seconds(3))
                 try await check(&model)

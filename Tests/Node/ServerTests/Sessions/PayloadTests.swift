@@ -19,7 +19,7 @@ import Testing
     private static func send(
         _ statement: PreparedResult, _ level: Consistency, round: Int, _ client: WireClient,
         _ values: @escaping (Int) -> [BoundValue]
-    ) async throws -> [WireAnswer] {
+    ) async throws -> [WireResponse] {
         client.send(
             client.messages { write in
                 for stream in 0..<40 {
@@ -32,7 +32,7 @@ import Testing
                     }
                 }
             })
-        let answers: [WireAnswer] = try await client.next(40).sorted { $0.header.stream < $1.header.stream }
+        let answers: [WireResponse] = try await client.next(40).sorted { $0.header.stream < $1.header.stream }
         for (stream, answer) in answers.enumerated() {
             #expect(try answer.prefix().customPayload == (answer.error == nil ? payload(stream, round: round) : [:]))
         }

@@ -18,7 +18,7 @@ import Testing
 
     /// What an answer is and after how many milliseconds it came.
     private func timed(
-        _ cluster: SimulatedCluster, _ body: () async throws -> WireAnswer
+        _ cluster: SimulatedCluster, _ body: () async throws -> WireResponse
     ) async throws -> (error: CQLError?, milliseconds: UInt64) {
         let start: UInt64 = cluster.world.nowNanoseconds
         let answer = try await body()

@@ -140,7 +140,7 @@ private final class Collector: @unchecked Sendable {
         let bytes = Array("HTTP/1.1 503 Busy\r\nRetry-After: \(header)\r\nContent-Length: 0\r\n\r\n".utf8)
         let outcome: HTTPResponseParser.Outcome = bytes.withUnsafeBytes { HTTPResponseParser().next($0) }
         var pause: Duration?
-        if case .response(let answer) = outcome { pause = TraceExporter.pause(after: answer, retryCount: 1) }
+        if case .response(let answer) = outcome { pause = TraceExporter.backoff(after: answer, retryCount: 1) }
         #expect(pause == .seconds(seconds))
     }
 

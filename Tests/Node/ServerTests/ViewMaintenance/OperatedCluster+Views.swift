@@ -28,12 +28,12 @@ extension OperatedCluster {
     }
 
     func viewStatus(at index: Int = 0) async throws -> ViewStatus {
-        try #require(try await self[index].carryOut { await $0.parts.views.statuses() }.first)
+        try #require(try await self[index].perform { await $0.parts.views.statuses() }.first)
     }
 
     func checkView(_ name: String = "by_v") async throws -> Int {
         let id = try tableID(named: name)
-        return try await self[0].carryOut { try await $0.parts.views.check(id) }
+        return try await self[0].perform { try await $0.parts.views.check(id) }
     }
 
     /// The sorted rows of `k.table`, as text.
@@ -53,7 +53,7 @@ extension OperatedCluster {
     func setViewUpdates(_ isOn: Bool, of table: String = "t", on indexes: [Int]) async throws {
         let id = try tableID(named: table)
         for index in indexes {
-            try await self[index].carryOut { node in
+            try await self[index].perform { node in
                 let replica = node.parts.coordination.replica
                 for shard in replica.shards.indices {
                     try await replica.run(on: shard) { own in
@@ -69,7 +69,7 @@ extension OperatedCluster {
     func loseRows(of table: String, on indexes: [Int]) async throws {
         let id = try tableID(named: table)
         for index in indexes {
-            try await self[index].carryOut { try await $0.parts.coordination.truncation.truncateForSource(id) }
+            try await self[index].perform { try await $0.parts.coordination.truncation.truncateForSource(id) }
         }
     }
 }

@@ -15,7 +15,7 @@ import Testing
             "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
                 + "AND v IS NOT NULL PRIMARY KEY (v, p, id)")
         try await nodes.wait(10)
-        for node in nodes.cluster.nodes { try await node.carryOut { await $0.parts.views.stopBackgroundWork() } }
+        for node in nodes.cluster.nodes { try await node.perform { await $0.parts.views.stopBackgroundWork() } }
     }
 
     private func key(ownedBy index: Int, of nodes: OperatedCluster) throws -> Int32 {

@@ -2,14 +2,14 @@ import Simulation
 import Testing
 
 private typealias Told = Simulation.Operation<AccessStatement, AccessConfirmation>
-private typealias Tried = Simulation.Operation<AccessAttempt, AccessAnswer>
+private typealias Tried = Simulation.Operation<AccessAttempt, AccessOutcome>
 
 private func moment(_ second: Int) -> Moment {
     Moment(sequence: second, nanoseconds: UInt64(second) * 1_000_000_000)
 }
 
 @Suite struct AccessCheckerTests {
-    private static let right = AccessRight(isWrite: false, table: "t")
+    private static let right = AccessPermission(isWrite: false, table: "t")
     private static let ann: [AccessFact: Int] = [.exists("ann"): 1, .mayLogIn("ann"): 1, .password("ann"): 1]
 
     /// A statement at node 1 whose outcome nobody knows where `to` is nil.
@@ -22,13 +22,13 @@ private func moment(_ second: Int) -> Moment {
             result: to.map { _ in AccessConfirmation(missing: missing) })
     }
 
-    private func tried(_ from: Int, _ attempt: AccessAttempt, _ answer: AccessAnswer, at node: Int = 2) -> Tried {
+    private func tried(_ from: Int, _ attempt: AccessAttempt, _ answer: AccessOutcome, at node: Int = 2) -> Tried {
         Tried(
             number: 1_000 + from, client: 2, node: node, action: attempt, invoked: moment(from),
             returned: moment(from + 1), result: answer)
     }
 
-    private func reads(_ from: Int, _ answer: AccessAnswer, at node: Int = 2) -> Tried {
+    private func reads(_ from: Int, _ answer: AccessOutcome, at node: Int = 2) -> Tried {
         tried(from, .use("ann", Self.right), answer, at: node)
     }
 
@@ -36,7 +36,7 @@ private func moment(_ second: Int) -> Moment {
         _ statements: AccessChecker.Statements, _ attempt: Tried, facts: [AccessFact: Int] = [:],
         trouble: ClosedRange<Int>? = nil
     ) -> Rule? {
-        var troubles = TroubleRecord()
+        var troubles = FaultTimeline()
         if let trouble {
             troubles.begin(at: moment(trouble.lowerBound).nanoseconds)
             troubles.end(at: moment(trouble.upperBound).nanoseconds)
@@ -50,13 +50,13 @@ private func moment(_ second: Int) -> Moment {
     @Test func whatNobodyHasGivenIsForbidden() {
         #expect(rule([], reads(1, .refused)) == nil)
         #expect(rule([], reads(1, .permitted)) == .whatIsRevokedIsForbidden)
-        #expect(rule([], reads(1, .permitted), facts: [.right("ann", Self.right): 1]) == nil)
-        #expect(rule([], reads(1, .refused), facts: [.right("ann", Self.right): 1]) == .whatIsGrantedWorks)
+        #expect(rule([], reads(1, .permitted), facts: [.permission("ann", Self.right): 1]) == nil)
+        #expect(rule([], reads(1, .refused), facts: [.permission("ann", Self.right): 1]) == .whatIsGrantedWorks)
     }
 
     @Test func aConfirmedRevokeHoldsOnEveryNodeThatItDoesNotExcept() {
-        let facts: [AccessFact: Int] = [.right("ann", Self.right): 1]
-        let revoke: [AccessFact: Int] = [.right("ann", Self.right): 0]
+        let facts: [AccessFact: Int] = [.permission("ann", Self.right): 1]
+        let revoke: [AccessFact: Int] = [.permission("ann", Self.right): 0]
         #expect(rule([told(10, 12, revoke)], reads(13, .permitted), facts: facts) == .whatIsRevokedIsForbidden)
         #expect(rule([told(10, 12, revoke)], reads(13, .refused), facts: facts) == nil)
         #expect(rule([told(10, 12, revoke)], reads(11, .permitted), facts: facts) == nil, "it had begun before")
@@ -73,36 +73,36 @@ private func moment(_ second: Int) -> Moment {
     }
 
     @Test func whoeverKnowsOfALaterChangeKnowsOfThoseBefore() {
-        let grant: Told = told(10, 11, [.right("ann", Self.right): 1], isRestricting: false)
-        let other: Told = told(12, 13, [.right("eve", Self.right): 0])
+        let grant: Told = told(10, 11, [.permission("ann", Self.right): 1], isRestricting: false)
+        let other: Told = told(12, 13, [.permission("eve", Self.right): 0])
         #expect(rule([grant], reads(14, .refused), trouble: 9...30) == nil)
         #expect(rule([grant, other], reads(14, .refused), trouble: 9...30) == .whatIsGrantedWorks)
         #expect(rule([grant, told(12, 13, [:], missing: [2])], reads(14, .refused), trouble: 9...30) == nil)
     }
 
     @Test func aGrantWorksAtOnceWhereNothingIsWrong() {
-        let grant: Told = told(10, 11, [.right("ann", Self.right): 1], isRestricting: false)
+        let grant: Told = told(10, 11, [.permission("ann", Self.right): 1], isRestricting: false)
         #expect(rule([grant], reads(12, .refused)) == .whatIsGrantedWorks)
         #expect(rule([grant], reads(12, .refused, at: 1), trouble: 9...30) == .whatIsGrantedWorks, "it was told")
         #expect(rule([grant], reads(12, .refused), trouble: 9...10) == nil)
         #expect(rule([grant], reads(17, .refused), trouble: 9...10) == .whatIsGrantedWorks)
-        #expect(rule([grant, told(12, nil, [.right("ann", Self.right): 0])], reads(17, .refused)) == nil)
+        #expect(rule([grant, told(12, nil, [.permission("ann", Self.right): 0])], reads(17, .refused)) == nil)
     }
 
     @Test func whatIsUnknownIsOverAfterAWhile() {
-        let revoke: Told = told(10, nil, [.right("ann", Self.right): 0])
-        let right: [AccessFact: Int] = [.right("ann", Self.right): 1]
+        let revoke: Told = told(10, nil, [.permission("ann", Self.right): 0])
+        let right: [AccessFact: Int] = [.permission("ann", Self.right): 1]
         #expect(rule([revoke, told(15, 16, right)], reads(17, .refused)) == nil, "it may have come later")
         #expect(rule([revoke, told(25, 26, right)], reads(27, .refused)) == .whatIsGrantedWorks)
     }
 
     @Test func membersHaveTheRightsOfTheirGroup() {
-        var facts: [AccessFact: Int] = [.member("ann", of: "staff"): 1, .right("staff", Self.right): 1]
+        var facts: [AccessFact: Int] = [.member("ann", of: "staff"): 1, .permission("staff", Self.right): 1]
         #expect(rule([], reads(1, .refused), facts: facts) == .whatIsGrantedWorks)
         #expect(
             rule([told(3, 4, [.member("ann", of: "staff"): 0])], reads(5, .permitted), facts: facts)
                 == .whatIsRevokedIsForbidden)
-        facts[.right("staff", Self.right)] = 0
+        facts[.permission("staff", Self.right)] = 0
         #expect(rule([], reads(1, .permitted), facts: facts) == .whatIsRevokedIsForbidden)
         facts[.isSuperuser("ann")] = 1
         #expect(rule([], reads(1, .refused), facts: facts) == .whatIsGrantedWorks)
@@ -113,7 +113,7 @@ private func moment(_ second: Int) -> Moment {
     @Test(arguments: [(12, nil), (5, .whatIsGrantedWorks)] as [(Int, Rule?)])
     func onlyALoginDuringAPasswordChangeMayBeEnded(second: Int, expected: Rule?) {
         let checker = AccessChecker(
-            [told(10, nil, [.password("ann"): 2])], initial: Self.ann.merging([.right("ann", Self.right): 1]) { $1 },
+            [told(10, nil, [.password("ann"): 2])], initial: Self.ann.merging([.permission("ann", Self.right): 1]) { $1 },
             groups: [], nodes: 1...3)
         let login = tried(second, .logIn("ann", password: 1), .permitted)
         #expect(checker.violation([login, reads(15, .loggedOut)])?.rule == expected)
@@ -122,7 +122,7 @@ private func moment(_ second: Int) -> Moment {
 
     @Test func thePasswordThatWasSetLastIsTheOneThatLetsIn() {
         let change: Told = told(10, 11, [.password("ann"): 2])
-        func login(_ password: Int, _ answer: AccessAnswer) -> Tried {
+        func login(_ password: Int, _ answer: AccessOutcome) -> Tried {
             tried(12, .logIn("ann", password: password), answer)
         }
         #expect(rule([change], login(2, .permitted)) == nil)
@@ -136,7 +136,7 @@ private func moment(_ second: Int) -> Moment {
 
 @Suite struct TroubleRecordTests {
     @Test func whatOverlapsIsOneTrouble() {
-        var record = TroubleRecord()
+        var record = FaultTimeline()
         #expect(record.isCalm(from: 0, to: 100))
         record.begin(at: 10)
         record.begin(at: 20)
@@ -149,7 +149,7 @@ private func moment(_ second: Int) -> Moment {
     }
 
     @Test func calmBeginsAnewAfterEachTrouble() {
-        var record = TroubleRecord()
+        var record = FaultTimeline()
         record.begin(at: 10)
         record.end(at: 20)
         record.note(at: 24)

@@ -16,16 +16,16 @@ extension RunTests {
     @Test(arguments: [(UInt64(1), 0), (2, 0), (3, 1)])
     func backupsTakenUnderFaultsRestoreEveryAcknowledgedWrite(seed: UInt64, spareCount: Int) throws {
         let report: RunReport = try Self.backupReport(seed: seed, spareCount: spareCount)
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         let counts = try #require(report.restoreCounts)
         #expect(counts.backups >= 3 && counts.times >= 2 && report.operationCount > 100, "\(report.summary)")
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone), arguments: [Plant.backupOmitsRange, .archiveHidesGap])
-    func everyPlantedBugOfBackupsIsFound(plant: Plant) throws {
+    @Test(.enabled(if: isAlone), arguments: [InjectedBug.backupOmitsRange, .archiveHidesGap])
+    func everyPlantedBugOfBackupsIsFound(plant: InjectedBug) throws {
         guard RunTests.isChosen(plant) else { return }
-        defer { Plant.active = nil }
+        defer { InjectedBug.active = nil }
         // All nodes lose the writes that they could not upload.
         let faults = FaultPlan([
             FaultEvent(startMilliseconds: 3_000, durationMilliseconds: 2_100, fault: .objectStore(.unreachable)),
@@ -33,12 +33,12 @@ extension RunTests {
         ])
         let rules: [Rule] = [.restoreIsComplete, .nothingDeletedReturns, .counterIsExact]
         for seed: UInt64 in 1...8 {
-            Plant.active = plant
+            InjectedBug.active = plant
             let report: RunReport = try Self.backupReport(seed: seed, faults: faults)
             guard report.violations.contains(where: { rules.contains($0.rule) }) else { continue }
-            Plant.active = nil
+            InjectedBug.active = nil
             let control: RunReport = try Self.backupReport(seed: seed, faults: faults)
-            #expect(control.isGood, "the seed also fails without the planted bug: \(control.text)")
+            #expect(control.hasPassed, "the seed also fails without the planted bug: \(control.text)")
             return
         }
         Issue.record("\(plant.rawValue) was not found")

@@ -18,7 +18,7 @@ extension RunTests {
 
     @Test func feedsAreExactWithoutFaults() throws {
         let report: RunReport = try reportWithChanges(seed: 1, plan: FaultPlan([]))
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         for outcome in ["→ insert", "→ delete", "→ snapshot", "→ not applied", "The position has expired"] {
             let hasOccurred: Bool = report.lines.contains { $0.contains(outcome) }
             #expect(hasOccurred, "\(outcome)")
@@ -27,7 +27,7 @@ extension RunTests {
 
     @Test(arguments: [UInt64(1), 2]) func feedsAreCompleteUnderFaults(seed: UInt64) throws {
         let report: RunReport = try reportWithChanges(seed: seed, plan: nil)
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test func feedsAreExactWithWrongClocks() throws {
@@ -38,26 +38,26 @@ extension RunTests {
                 startMilliseconds: 2_000, durationMilliseconds: 2_000, fault: .clockJump(node: 1, milliseconds: 60_000)),
         ])
         let report: RunReport = try reportWithChanges(seed: 1, plan: plan)
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test func lateChangesReachTheirReaders() throws {
         let report: RunReport = try reportWithChanges(seed: 4, plan: RunTests.lateChanges)
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test func feedsAreCompleteAfterOperations() throws {
         var options: OperatorOptions = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (.plain, [.join, .replication], [.changes])
         let report: RunReport = try OperatorRun(seed: 1, options: options).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     #if PLANTS
     @Test(.enabled(if: isAlone)) func everyPlantedBugOfChangeFeedsIsFound() throws {
         guard RunTests.isChosen(.storeChangeBehindClosedTime) else { return }
-        Plant.active = .storeChangeBehindClosedTime
-        defer { Plant.active = nil }
+        InjectedBug.active = .storeChangeBehindClosedTime
+        defer { InjectedBug.active = nil }
         for seed: UInt64 in 1...24 {
             let report: RunReport = try reportWithChanges(seed: seed, plan: RunTests.lateChanges)
             if report.violations.contains(where: { $0.rule == .feedIsComplete }) { return }

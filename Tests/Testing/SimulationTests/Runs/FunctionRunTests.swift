@@ -75,8 +75,8 @@ extension RunTests {
     #if PLANTS
     @Test(.enabled(if: isAlone)) func everyPlantedBugOfFunctionsIsFound() throws {
         guard RunTests.isChosen(.keepReplacedFunction) else { return }
-        Plant.active = .keepReplacedFunction
-        defer { Plant.active = nil }
+        InjectedBug.active = .keepReplacedFunction
+        defer { InjectedBug.active = nil }
         #expect(try Self.outdatedFunctionAnswers() != [])
     }
     #endif

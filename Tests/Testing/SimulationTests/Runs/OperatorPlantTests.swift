@@ -6,11 +6,11 @@ import Testing
 extension RunTests {
     /// A planted bug, the operator run that shows it, and the rule that it breaks.
     struct OperatorPlant: Sendable, CustomTestStringConvertible {
-        let plant: Plant
+        let plant: InjectedBug
         let run: OperatorCase
         let rule: Rule
 
-        init(_ plant: Plant, _ layout: OperatorLayout, _ action: OperatorAction, seed: UInt64, _ rule: Rule) {
+        init(_ plant: InjectedBug, _ layout: OperatorLayout, _ action: OperatorAction, seed: UInt64, _ rule: Rule) {
             self.plant = plant
             self.run = OperatorCase(layout: layout, actions: [action], seed: seed)
             self.rule = rule
@@ -34,16 +34,16 @@ extension RunTests {
     @Test(.enabled(if: isAlone), arguments: operatorPlants)
     func everyPlantedBugOfOperationsIsFound(planted: OperatorPlant) throws {
         guard RunTests.isChosen(planted.plant) else { return }
-        defer { Plant.active = nil }
+        defer { InjectedBug.active = nil }
         var run: OperatorCase = planted.run
         var summaries: [String] = []
         for _ in 0..<8 {
-            Plant.active = planted.plant
+            InjectedBug.active = planted.plant
             let report: RunReport = try run.report()
             if report.violations.contains(where: { $0.rule == planted.rule }) {
-                Plant.active = nil
+                InjectedBug.active = nil
                 let control: RunReport = try run.report()
-                #expect(control.isGood, "the seed also fails without the planted bug: \(control.text)")
+                #expect(control.hasPassed, "the seed also fails without the planted bug: \(control.text)")
                 return
             }
             summaries.append(report.text)

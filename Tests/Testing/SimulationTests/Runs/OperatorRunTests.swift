@@ -33,7 +33,7 @@ extension RunTests {
 
     @Test(arguments: operatorCases) func noOperationLosesARowOrBringsOneBack(run: OperatorCase) throws {
         let report: RunReport = try run.report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
         #expect(!report.journal.contains { $0.contains("skipped") }, "\(report.journal)")
     }

@@ -17,20 +17,20 @@ extension RunTests {
     ])
     func viewsConvergeAfterOperations(run: OperatorCase) throws {
         let report = try reportWithViews(run)
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     #if PLANTS
     @Test(.enabled(if: isAlone)) func everyPlantedBugOfViewsIsFixedByTheCheck() throws {
         guard RunTests.isChosen(.loseViewUpdate) else { return }
-        Plant.active = .loseViewUpdate
-        defer { Plant.active = nil }
+        InjectedBug.active = .loseViewUpdate
+        defer { InjectedBug.active = nil }
         let run = OperatorCase(layout: .plain, actions: [.types])
         let starved = try reportWithViews(run, settings: ["view_check_throughput": "1B/s"])
         #expect(starved.violations.contains { $0.rule == .viewsMatchBase }, "\(starved.text)")
         let checked = try reportWithViews(
             run, settings: ["continuous_repair": "true", "continuous_repair_window": "1m"])
-        #expect(checked.isGood, "\(checked.text)")
+        #expect(checked.hasPassed, "\(checked.text)")
     }
     #endif
 }

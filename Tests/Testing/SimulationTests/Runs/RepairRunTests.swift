@@ -70,7 +70,7 @@ import Testing
             for id in 0..<20 { try await write(cluster, 0, .quorum, "DELETE FROM k.t WHERE id = \(id)") }
             try await cluster.clients.sleep(for: .seconds(600))
             let table: UUID = try await id(cluster)
-            for node in [0, 1] { cluster.nodes[node].tidy(merging: [table]) }
+            for node in [0, 1] { cluster.nodes[node].flushAndCompact(merging: [table]) }
             try await cluster.clients.sleep(for: .seconds(20))
             try await cluster.nodes[2].restart()
             try await cluster.clients.sleep(for: .seconds(240))
@@ -121,11 +121,11 @@ import Testing
 
 #if PLANTS
 extension RunTests {
-    @Test(.enabled(if: isAlone), arguments: [Plant.purgeBeforeWatermark, .leafIgnoresTombstones])
-    func everyPlantedBugOfRepairIsFound(plant: Plant) throws {
+    @Test(.enabled(if: isAlone), arguments: [InjectedBug.purgeBeforeWatermark, .leafIgnoresTombstones])
+    func everyPlantedBugOfRepairIsFound(plant: InjectedBug) throws {
         guard RunTests.isChosen(plant) else { return }
-        Plant.active = plant
-        defer { Plant.active = nil }
+        InjectedBug.active = plant
+        defer { InjectedBug.active = nil }
         let rowCount: Int =
             plant == .purgeBeforeWatermark ? try RepairRunTests.rowsThatReturn(2) : try RepairRunTests.lateRows(3)
         #expect(rowCount > 0)

@@ -13,7 +13,7 @@ import Testing
 
     @Test(arguments: [UInt64(1), 2]) func clustersHoldAllRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.rows, .registers, .counters, .schema] }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.undecided.isEmpty, "\(report.text)")
         #expect(report.operationCount > 100)
     }
@@ -21,11 +21,11 @@ import Testing
     /// Bits turn over and sectors cannot be read, in files of any kind, and in the end the node has everything again.
     @Test(arguments: [UInt64(1), 2, 3]) func damagedFilesHealByThemselves(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { options in
-            options.isDamaging = true
+            options.injectsCorruption = true
             options.workloads = [.rows, .registers, .counters]
         }
-        #expect(report.isGood, "\(report.text)")
-        #expect(report.plan.events.contains { if case .damage = $0.fault { true } else { false } })
+        #expect(report.hasPassed, "\(report.text)")
+        #expect(report.plan.events.contains { if case .corruption = $0.fault { true } else { false } })
     }
 
     /// Nodes come and go under faults, and no rule is broken.
@@ -36,7 +36,7 @@ import Testing
             options.lengthMilliseconds = 12_000
             options.workloads = [.rows, .registers, .counters]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
@@ -49,7 +49,7 @@ import Testing
             options.lengthMilliseconds = 5_000
             options.workloads = work
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
@@ -59,7 +59,7 @@ import Testing
             options.workloads = [.cancels, .metrics]
             options.keepsLines = true
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         for outcome in ["cancellation confirmed, read cancelled", "read returned"] {
             #expect(report.lines.contains { $0.contains(outcome) })
         }
@@ -68,7 +68,7 @@ import Testing
     /// Most of what is read is dead, and some of it comes back to life.
     @Test(arguments: [UInt64(91), 92]) func queuesHoldTheirRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.queues] }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
@@ -78,7 +78,7 @@ import Testing
             options.lengthMilliseconds = 10_000
             options.workloads = [.access]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
@@ -90,7 +90,7 @@ import Testing
             options.lengthMilliseconds = 10_000
             options.workloads = [.access]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test func requestsOfADatacenterHoldThereUnderFaults() throws {
@@ -99,7 +99,7 @@ import Testing
             options.lengthMilliseconds = 4_000
             options.workloads = [.rows, .registers]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.shape.datacenters == ["dc1", "dc2"])
     }
 
@@ -110,8 +110,8 @@ import Testing
             options.lengthMilliseconds = 4_000
             options.workloads = [.rows, .counters, .batches]
         }
-        #expect(report.isGood, "\(report.text)")
-        #expect(report.shape.copies == "1")
+        #expect(report.hasPassed, "\(report.text)")
+        #expect(report.shape.replicationSummary == "1")
     }
 
     /// A read of a write whose group of the log was not written yet showed what was gone after the next loss of power.
@@ -121,12 +121,12 @@ import Testing
             options.lengthMilliseconds = 10_000
             options.workloads = [.rows]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test(arguments: [UInt64(118), 124]) func countersAreExactUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.counters] }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.undecided.isEmpty, "\(report.text)")
     }
 
@@ -144,14 +144,14 @@ import Testing
                         fault: .clockJump(node: node, milliseconds: milliseconds))
                 })
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
     @Test func theSchemaIsTheSameEverywhereWhateverHappens() throws {
         for seed: UInt64 in 11...12 {
             let report: RunReport = try Self.report(seed) { $0.workloads = [.schema] }
-            #expect(report.isGood, "\(report.text)")
+            #expect(report.hasPassed, "\(report.text)")
         }
     }
 
@@ -178,7 +178,7 @@ import Testing
             options.lengthMilliseconds = 1_000
             options.workloads = [.rows, .batches]
         }
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         let words: [Substring] = report.summary.split(separator: " ")
         #expect(words.count == 15)
         #expect(words[..<9] == ["seed", "31", "ok", "nodes", "1", "copies", "1", "work", "rows,batches"])

@@ -13,7 +13,7 @@ import Testing
         var options = RunOptions()
         (options.layout, options.workloads, options.lengthMilliseconds) = (layout, [.transactions], 8_000)
         let report = try SimulationRun(seed: 1, options: options).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     @Test(arguments: [UInt64(1), 2]) func transactionsStayAtomicWhenCommitsAreLost(seed: UInt64) throws {
@@ -21,7 +21,7 @@ import Testing
         (options.nodeCount, options.spareCount, options.layout, options.workloads) = (4, 0, .single, [.transactions])
         (options.plan, options.lengthMilliseconds) = (FaultPlan(Self.lostMessages), 20_000)
         let report = try SimulationRun(seed: seed, options: options).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     /// A change of replication is superseded while the only replica counts as down, and a cleanup follows.
@@ -29,7 +29,7 @@ import Testing
         var options = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (.single, [.replication], [.transactions])
         let report = try OperatorRun(seed: 3, options: options).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
         #expect(report.journal.contains { $0.hasSuffix("as /cleanup asks") }, "\(report.journal)")
     }
 
@@ -39,6 +39,6 @@ import Testing
             .pair, [.join, .truncate, .replication], [.transactions]
         )
         let report = try OperatorRun(seed: 1, options: options).report()
-        #expect(report.isGood, "\(report.text)")
+        #expect(report.hasPassed, "\(report.text)")
     }
 }

@@ -42,7 +42,7 @@ import Testing
             for factor in shape.factors {
                 #expect(factor.count <= shape.nodes(in: factor.datacenter).count, "seed \(seed)")
             }
-            copies.insert(shape.copies)
+            copies.insert(shape.replicationSummary)
         }
         #expect(copies == ["1", "2", "3", "5", "dc1:3,dc2:3"])
     }

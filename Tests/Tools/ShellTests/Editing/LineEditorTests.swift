@@ -92,7 +92,7 @@ import Testing
         var edited = editor("Zo")
         for byte: UInt8 in [0xEB, 0x6E] { #expect(edited.feed(byte) == nil) }
         #expect(String(edited.text) == "Zo\u{FFFD}n")
-        guard case .refused(let words)? = edited.feed(0x0D) else {
+        guard case .rejected(let words)? = edited.feed(0x0D) else {
             Issue.record("the line was taken")
             return
         }
@@ -114,8 +114,8 @@ import Testing
         var actions: [LineEditor.Action] = []
         for byte in paste("b\r\nsecond\n\nlast").utf8 { if let action = edited.feed(byte) { actions.append(action) } }
         #expect(actions == [.accepted("ab")])
-        #expect(edited.takePasted() == .accepted("second") && edited.takePasted() == .accepted("") && edited.hasPasted)
-        #expect(edited.takePasted() == nil && !edited.hasPasted)
+        #expect(edited.insertNextPastedLine() == .accepted("second") && edited.insertNextPastedLine() == .accepted("") && edited.hasPasted)
+        #expect(edited.insertNextPastedLine() == nil && !edited.hasPasted)
         #expect(String(edited.text) == "lastc" && edited.cursor == 4)
     }
 
@@ -123,7 +123,7 @@ import Testing
         var edited = editor("a")
         var last: LineEditor.Action?
         for byte in Array("\u{1B}[200~one\ntw".utf8) + [0xEB] + Array("\u{1B}[201~".utf8) { last = edited.feed(byte) }
-        guard case .refused(let words)? = last else {
+        guard case .rejected(let words)? = last else {
             Issue.record("the paste was taken")
             return
         }

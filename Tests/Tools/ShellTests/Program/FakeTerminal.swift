@@ -48,7 +48,7 @@ final class FakeTerminal: ShellTerminal {
     func environmentVariable(_ name: String) -> String? { name == "HOME" ? "/home" : name == "PAGER" ? pager : nil }
 
     /// The answer is what is typed next.
-    func ask(_ question: String, isSecret: Bool) -> String? {
+    func prompt(_ question: String, isSecret: Bool) -> String? {
         state.withLock { state in
             state.errors += question
             guard isInputTerminal, !state.input.isEmpty else { return nil }

@@ -101,12 +101,12 @@ import Testing
     @Test func programsGetRowsAndNothingElse() throws {
         let csv = try run {
             $0.statements = "SELECT * FROM t"
-            $0.form = .csv
+            $0.resultFormat = .csv
         }
         #expect(csv.output == "id,name\n1,anna\n20,\n")
         let json = try run {
             $0.statements = "SELECT * FROM pages"
-            $0.form = .json
+            $0.resultFormat = .json
         }
         #expect(json.output == "{\"id\": 1}\n{\"id\": 22}\n")
     }
@@ -115,7 +115,7 @@ import Testing
         #expect(try run { $0.statements = "SELECT nothing" }.output.contains("\n 0ns\n"))
         let json = try run {
             $0.statements = "SELECT nothing"
-            $0.form = .json
+            $0.resultFormat = .json
         }
         #expect(json.output == "{\"d\": \"0ns\"}\n")
     }
@@ -138,11 +138,11 @@ import Testing
         #expect(written.errors.hasSuffix("^\nThe statement is not complete: FROM is missing.\n"))
     }
 
-    @Test(arguments: [ResultForm.csv, .json])
-    func whatTheShellSaysIsNotAmongTheRowsOfPrograms(form: ResultForm) throws {
+    @Test(arguments: [ResultFormat.csv, .json])
+    func whatTheShellSaysIsNotAmongTheRowsOfPrograms(form: ResultFormat) throws {
         let run = try run {
             $0.statements = "CONSISTENCY ALL; ELAPSED ON; SELECT * FROM none"
-            $0.form = form
+            $0.resultFormat = form
         }
         #expect(run.status == 0 && run.output == (form == .csv ? "id\n" : ""))
         #expect(run.errors.hasPrefix("Consistency level set to ALL.\nNow Elapsed time is enabled\n"))

@@ -11,7 +11,7 @@ import Testing
         "BEGIN UNLOGGED BATCH INSERT INTO t (k) VALUES (1); DELETE FROM t WHERE k = 2; APPLY BATCH",
     ])
     func plainWritesAreFree(_ text: String) {
-        #expect(StatementOrder.isFree(text))
+        #expect(StatementOrder.isOrderIndependent(text))
     }
 
     @Test(arguments: [
@@ -24,7 +24,7 @@ import Testing
         "BEGIN BATCH INSERT INTO t (k) VALUES (1); INSERT INTO t (k) VALUES (2) IF NOT EXISTS; APPLY BATCH",
     ])
     func whatReadsWhatIsThereIsNot(_ text: String) {
-        #expect(!StatementOrder.isFree(text))
+        #expect(!StatementOrder.isOrderIndependent(text))
     }
 
     @Test func timestampsGrowWhateverTheClockDoes() {

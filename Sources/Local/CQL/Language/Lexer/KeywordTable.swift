@@ -7,7 +7,7 @@ struct KeywordTable {
     static let maximumByteCount = 16
 
     private static let slotCount = 1024
-    private static let oldSpellings: [(String, Keyword)] = [("columnfamily", .table), ("columnfamilies", .tables)]
+    private static let legacySpellings: [(String, Keyword)] = [("columnfamily", .table), ("columnfamilies", .tables)]
 
     private var entries: [Entry] = []
     /// An index into `entries` plus one, or zero if empty. Collisions use linear probing.
@@ -39,7 +39,7 @@ struct KeywordTable {
 
     private init() {
         for keyword in Keyword.allCases { insert(keyword.rawValue, keyword) }
-        for (word, keyword) in KeywordTable.oldSpellings { insert(word, keyword) }
+        for (word, keyword) in KeywordTable.legacySpellings { insert(word, keyword) }
     }
 
     func keyword(_ spelling: Spelling) -> Keyword? {

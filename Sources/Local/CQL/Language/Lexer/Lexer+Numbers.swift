@@ -156,7 +156,7 @@ extension Lexer {
     }
 
     @inline(__always)
-    static func isBlank(_ byte: UInt8) -> Bool {
+    static func isWhitespace(_ byte: UInt8) -> Bool {
         byte == UInt8(ascii: " ") || (byte >= 0x09 && byte <= 0x0A) || byte == 0x0D
     }
 }

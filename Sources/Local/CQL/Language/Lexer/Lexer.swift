@@ -19,7 +19,7 @@ struct Lexer {
     init(_ bytes: [UInt8]) {
         self.bytes = bytes
         lexemes.reserveCapacity(min(bytes.count / 4 + 8, CQLParser.maximumLexemeCount))
-        while failure == nil, skipHidden(), position < bytes.count {
+        while failure == nil, skipTrivia(), position < bytes.count {
             if lexemes.count < CQLParser.maximumLexemeCount {
                 scanLexeme()
             } else {
@@ -36,9 +36,9 @@ struct Lexer {
     }
 
     /// Skips whitespace and comments. Returns false if a comment is unterminated.
-    private mutating func skipHidden() -> Bool {
+    private mutating func skipTrivia() -> Bool {
         while position < bytes.count {
-            guard let end = Lexer.hiddenEnd(in: bytes, at: position) else { return true }
+            guard let end = Lexer.triviaEnd(in: bytes, at: position) else { return true }
             guard end <= bytes.count else {
                 fail(at: bytes.count, Lexer.mismatch(nil, expecting: "*"))
                 return false
@@ -50,9 +50,9 @@ struct Lexer {
 
     /// Returns the end of the whitespace or comment at `offset`, or nil if there is neither. For an unterminated
     /// comment, it returns one past the end of the text.
-    static func hiddenEnd(in bytes: [UInt8], at offset: Int) -> Int? {
+    static func triviaEnd(in bytes: [UInt8], at offset: Int) -> Int? {
         var end = offset
-        while end < bytes.count, isBlank(bytes[end]) { end += 1 }
+        while end < bytes.count, isWhitespace(bytes[end]) { end += 1 }
         if end > offset { return end }
         guard offset + 1 < bytes.count else { return nil }
         switch (bytes[offset], bytes[offset + 1]) {

@@ -45,7 +45,7 @@ extension StatementParser {
         var target: BackupStatement.Scope?
         if !isAt(.as, .of), accept(.as) {
             switch source {
-            case .cluster: throw refusal("Only a keyspace or a table can be restored under another name")
+            case .cluster: throw invalidStatement("Only a keyspace or a table can be restored under another name")
             case .keyspace: target = .keyspace(try keyspaceName())
             case .table: target = .table(try tableName())
             }
@@ -68,7 +68,7 @@ extension StatementParser {
 
     private mutating func text(after keyword: Keyword?) throws(CQLSyntaxError) -> String {
         if let keyword { try expect(keyword) }
-        if isAtBindMarker { throw refusal("Bind variables cannot be used in backup statements") }
+        if isAtBindMarker { throw invalidStatement("Bind variables cannot be used in backup statements") }
         return try stringText()
     }
 }

@@ -17,8 +17,8 @@ extension StatementParser {
     }
 
     /// The error for text that is grammatical but invalid. The message has no position prefix or snippet.
-    func refusal(_ message: String) -> CQLSyntaxError {
-        let place = place(of: Int(current.start))
+    func invalidStatement(_ message: String) -> CQLSyntaxError {
+        let place = lineAndColumn(of: Int(current.start))
         return CQLSyntaxError(message: message, line: place.line, column: place.column)
     }
 
@@ -26,7 +26,7 @@ extension StatementParser {
     func failure(_ problem: String, _ suffix: String = "") -> CQLSyntaxError {
         let secrets: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
         if isAt(.invalid), let lexicalFailure {
-            let place = place(of: lexicalFailure.offset)
+            let place = lineAndColumn(of: lexicalFailure.offset)
             // The invalid character may be part of a password.
             let isHidden: Bool = secrets != nil && !lexicalFailure.message.contains("<EOF>")
             let words: String =
@@ -37,7 +37,7 @@ extension StatementParser {
         if isAt(.end) {
             return CQLSyntaxError(message: "line 0:-1 \(problem) '<EOF>'\(suffix)", line: 0, column: -1)
         }
-        let place = place(of: Int(current.start))
+        let place = lineAndColumn(of: Int(current.start))
         let isHidden: Bool = secrets != nil && !StatementSecrets.mayShow(current, behind: lexemes[position - 1])
         let shown = isHidden ? StatementSecrets.mask : escaped(displayText(current))
         let around: String = secrets.map { snippet(hidingFrom: $0) } ?? snippet()
@@ -46,7 +46,7 @@ extension StatementParser {
     }
 
     /// Lines count from 1, columns from 0 in UTF-16 units.
-    private func place(of offset: Int) -> (line: Int, column: Int) {
+    private func lineAndColumn(of offset: Int) -> (line: Int, column: Int) {
         var line = 1
         var lineStart = 0
         for index in 0..<min(offset, bytes.count) where bytes[index] == UInt8(ascii: "\n") {
@@ -99,7 +99,7 @@ extension StatementParser {
             let gapStart = index > 0 ? Int(lexemes[index - 1].end) : 0
             var hidden: [Int] = []
             var offset = gapStart
-            while offset < Int(lexemes[index].start), let end = Lexer.hiddenEnd(in: bytes, at: offset), end > offset {
+            while offset < Int(lexemes[index].start), let end = Lexer.triviaEnd(in: bytes, at: offset), end > offset {
                 hidden.append(offset)
                 offset = end
             }
@@ -119,12 +119,12 @@ extension StatementParser {
     private func displayText(_ lexeme: Lexeme) -> String {
         switch lexeme.kind {
         case .end, .invalid: return "<EOF>"
-        case .string, .dollarString, .quotedName: return cut(content(lexeme))
-        default: return cut(decoded(lexeme.range))
+        case .string, .dollarString, .quotedName: return truncated(content(lexeme))
+        default: return truncated(decoded(lexeme.range))
         }
     }
 
-    private func cut(_ text: String) -> String {
+    private func truncated(_ text: String) -> String {
         guard text.utf8.count > StatementParser.maximumShownByteCount else { return text }
         return String(decoding: text.utf8.prefix(StatementParser.maximumShownByteCount), as: UTF8.self)
     }

@@ -78,7 +78,7 @@ extension StatementParser {
             var replacesColumn = false
             if case .set = assignment { replacesColumn = true }
             if let replacesEarlier = columns[assignment.column], replacesEarlier || replacesColumn {
-                throw refusal("Multiple incompatible setting of column \(assignment.column)")
+                throw invalidStatement("Multiple incompatible setting of column \(assignment.column)")
             }
             columns[assignment.column] = replacesColumn
             assignments.append(assignment)
@@ -124,7 +124,7 @@ extension StatementParser {
         guard isAt(.plus) else { return .set(column: column, value: value) }
         advance()
         guard try columnName() == column else {
-            throw refusal("Only expressions of the form X = <value> + X are supported.")
+            throw invalidStatement("Only expressions of the form X = <value> + X are supported.")
         }
         return .prepend(column: column, value: value)
     }
@@ -136,14 +136,14 @@ extension StatementParser {
             let isAddition = isAt(.plus)
             guard isSame else {
                 let sign = isAddition ? "+" : "-"
-                throw refusal("Only expressions of the form X = X \(sign)<value> are supported.")
+                throw invalidStatement("Only expressions of the form X = X \(sign)<value> are supported.")
             }
             advance()
             let value = try term()
             // `c - a + b` would be evaluated as `c - (a + b)`.
             if isInTransaction, !isAddition, case .operation(_, let sign, _) = value, sign == .add || sign == .subtract
             {
-                throw refusal("Put what is subtracted from \(column) in parentheses")
+                throw invalidStatement("Put what is subtracted from \(column) in parentheses")
             }
             return isAddition ? .add(column: column, value: value) : .subtract(column: column, value: value)
         case .integer:
@@ -151,7 +151,7 @@ extension StatementParser {
             let text = decoded(current.range)
             guard isSame else {
                 let sign = text.utf8.first == UInt8(ascii: "-") ? "-" : "+"
-                throw refusal("Only expressions of the form X = X \(sign) <value> are supported.")
+                throw invalidStatement("Only expressions of the form X = X \(sign) <value> are supported.")
             }
             advance()
             return .add(column: column, value: .literal(.integer(text)))

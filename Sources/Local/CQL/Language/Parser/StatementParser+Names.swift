@@ -76,7 +76,7 @@ extension StatementParser {
     }
 
     mutating func keyspaceName() throws(CQLSyntaxError) -> String {
-        try refuseBindMarker(of: "keyspace")
+        try rejectBindMarker(of: "keyspace")
         return try name()
     }
 
@@ -89,15 +89,15 @@ extension StatementParser {
     }
 
     private mutating func qualifiedName(of role: String) throws(CQLSyntaxError) -> QualifiedName {
-        try refuseBindMarker(of: peek(1).kind == .dot ? "keyspace" : role)
+        try rejectBindMarker(of: peek(1).kind == .dot ? "keyspace" : role)
         let first = try name()
         guard accept(.dot) else { return QualifiedName(name: first) }
-        try refuseBindMarker(of: role)
+        try rejectBindMarker(of: role)
         return QualifiedName(keyspace: first, name: try name())
     }
 
-    mutating func refuseBindMarker(of role: String) throws(CQLSyntaxError) {
-        if isAt(.questionMark) { throw refusal("Bind variables cannot be used for \(role) names") }
+    mutating func rejectBindMarker(of role: String) throws(CQLSyntaxError) {
+        if isAt(.questionMark) { throw invalidStatement("Bind variables cannot be used for \(role) names") }
     }
 
     mutating func functionName() throws(CQLSyntaxError) -> QualifiedName {
@@ -135,7 +135,7 @@ extension StatementParser {
             guard accept(.questionMark) else { throw noViableAlternative() }
         }
         guard bindMarkers.count < CQLParser.maximumBindMarkerCount else {
-            throw refusal(
+            throw invalidStatement(
                 "Too many markers(?). \(bindMarkers.count + 1) markers exceed the allowed maximum of "
                     + "\(CQLParser.maximumBindMarkerCount)")
         }

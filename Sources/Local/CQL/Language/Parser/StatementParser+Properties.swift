@@ -10,10 +10,10 @@ extension StatementParser {
 
     mutating func appendProperty(to properties: inout [Property]) throws(CQLSyntaxError) {
         // The limit is far above the number of valid properties. It bounds the quadratic check for duplicates.
-        guard properties.count < 1_000 else { throw refusal("A statement can have at most 1000 properties") }
+        guard properties.count < 1_000 else { throw invalidStatement("A statement can have at most 1000 properties") }
         let property = try property()
         guard !properties.contains(where: { $0.name == property.name }) else {
-            throw refusal("Multiple definitions for property '\(property.name)'")
+            throw invalidStatement("Multiple definitions for property '\(property.name)'")
         }
         properties.append(property)
     }
@@ -34,14 +34,14 @@ extension StatementParser {
         return try commaSeparated(until: .rightBrace) { parser throws(CQLSyntaxError) -> Property.Entry in
             let entry = try parser.mapEntry()
             guard let key = entry.key.propertyConstant else {
-                throw parser.refusal("Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerRemark)
+                throw parser.invalidStatement("Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerRemark)
             }
             guard let value = entry.value.propertyConstant else {
                 let problem = "Invalid property value: \(entry.value.cqlText) for property: \(entry.key.cqlText)"
-                throw parser.refusal(problem + entry.value.bindMarkerRemark)
+                throw parser.invalidStatement(problem + entry.value.bindMarkerRemark)
             }
             guard seen.insert(key.rawText).inserted else {
-                throw parser.refusal("Multiple definition for property \(key.rawText)")
+                throw parser.invalidStatement("Multiple definition for property \(key.rawText)")
             }
             return Property.Entry(key: key, value: value)
         }

@@ -1,7 +1,7 @@
 /// Roles and legacy users.
 extension StatementParser {
     mutating func roleName() throws(CQLSyntaxError) -> String {
-        try refuseBindMarker(of: "role")
+        try rejectBindMarker(of: "role")
         if isAt(.string) || isAt(.dollarString) { return try stringText() }
         return try name()
     }
@@ -15,14 +15,14 @@ extension StatementParser {
             advance()
             return text
         case .quotedName:
-            throw refusal(
+            throw invalidStatement(
                 "Quoted strings are are not supported for user names and USER is deprecated, please use ROLE")
         default: throw noViableAlternative()
         }
     }
 
     mutating func identity() throws(CQLSyntaxError) -> String {
-        if isAt(.quotedName) { throw refusal("Quoted strings are are not supported for identity") }
+        if isAt(.quotedName) { throw invalidStatement("Quoted strings are are not supported for identity") }
         return try userName()
     }
 
@@ -60,11 +60,11 @@ extension StatementParser {
         repeat {
             let option: RoleOption = try roleOption()
             if options.contains(where: { $0.propertyName == option.propertyName }) {
-                throw refusal("Multiple definition for property '\(option.propertyName)'")
+                throw invalidStatement("Multiple definition for property '\(option.propertyName)'")
             }
             options.append(option)
         } while accept(.and)
-        try refuseContradictingPasswords(options)
+        try rejectConflictingPasswords(options)
         return options
     }
 
@@ -91,12 +91,12 @@ extension StatementParser {
         switch keyword {
         case .password: return .password(try stringText())
         case .options: return .options(try propertyMap())
-        case .superuser: return .superuser(try truth())
-        default: return .login(try truth())
+        case .superuser: return .superuser(try booleanLiteral())
+        default: return .login(try booleanLiteral())
         }
     }
 
-    private mutating func truth() throws(CQLSyntaxError) -> Bool {
+    private mutating func booleanLiteral() throws(CQLSyntaxError) -> Bool {
         guard isAt(Lexeme.Kind.boolean) else { throw mismatch(expecting: Lexeme.Kind.boolean.grammarName) }
         let isTrue = current.range.count == 4
         advance()
@@ -150,7 +150,7 @@ extension StatementParser {
         return options
     }
 
-    private func refuseContradictingPasswords(_ options: [RoleOption]) throws(CQLSyntaxError) {
+    private func rejectConflictingPasswords(_ options: [RoleOption]) throws(CQLSyntaxError) {
         var kinds: [String] = []
         for option in options {
             switch option {
@@ -162,7 +162,7 @@ extension StatementParser {
         }
         let order = ["password", "hashed password", "generated password"].filter(kinds.contains)
         if order.count > 1 {
-            throw refusal("Options '\(order[0])' and '\(order[1])' are mutually exclusive")
+            throw invalidStatement("Options '\(order[0])' and '\(order[1])' are mutually exclusive")
         }
     }
 

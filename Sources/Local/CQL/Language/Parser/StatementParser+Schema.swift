@@ -47,7 +47,7 @@ extension StatementParser {
         let isCustom = accept(.custom)
         try expect(.index)
         let ifNotExists = try ifNotExists()
-        try refuseBindMarker(of: "index")
+        try rejectBindMarker(of: "index")
         let name = isAt(.on) ? nil : try name()
         try expect(.on)
         let table = try tableName()
@@ -86,7 +86,7 @@ extension StatementParser {
         let primaryKey = try primaryKey()
         let options = try tableOptions()
         if options.isCompactStorage {
-            throw refusal("COMPACT STORAGE tables are not allowed starting with version 4.0")
+            throw invalidStatement("COMPACT STORAGE tables are not allowed starting with version 4.0")
         }
         return CreateViewStatement(
             view: view, table: table, ifNotExists: ifNotExists, selection: selection, whereClause: whereClause,

@@ -63,7 +63,7 @@ extension StatementParser {
         try expect(.with)
         if isAt(.default), peek(1).kind != .leftParenthesis, peek(1).kind != .dot {
             advance()
-            return .standard
+            return .defaultMask
         }
         let function = try functionName()
         try expect(.leftParenthesis)

@@ -19,14 +19,14 @@ extension StatementParser {
         _ = accept(.semicolon)
         var variables: [TransactionStatement.Variable] = []
         while accept(words: "let") { variables.append(try variable()) }
-        let answer: TransactionStatement.Answer = try transactionAnswer()
+        let answer: TransactionStatement.ResultClause = try transactionResult()
         let branches: [TransactionStatement.Branch] = try branches()
         if isAt(.select) {
-            throw refusal("A transaction has one SELECT, after its LET statements and before its writes")
+            throw invalidStatement("A transaction has one SELECT, after its LET statements and before its writes")
         }
         try expect(word: "commit")
         try expect(word: "transaction")
-        return TransactionStatement(id: id, timeout: timeout, variables: variables, answer: answer, branches: branches)
+        return TransactionStatement(id: id, timeout: timeout, variables: variables, resultClause: answer, branches: branches)
     }
 
     /// Whether `row.column` starts `distance` lexemes ahead.
@@ -61,13 +61,13 @@ extension StatementParser {
         return TransactionStatement.Variable(name: name, select: select)
     }
 
-    private mutating func transactionAnswer() throws(CQLSyntaxError) -> TransactionStatement.Answer {
+    private mutating func transactionResult() throws(CQLSyntaxError) -> TransactionStatement.ResultClause {
         guard isAt(.select) else { return .none }
         var distance: Int = 1
         while ![.semicolon, .end].contains(peek(distance).kind), ![.from, .delete].contains(peek(distance).keyword) {
             distance += 1
         }
-        let answer: TransactionStatement.Answer
+        let answer: TransactionStatement.ResultClause
         if peek(distance).keyword == .from {
             answer = .select(try selectStatement())
         } else {
@@ -98,7 +98,7 @@ extension StatementParser {
             branches.append(.init(condition: nil, modifications: try modifications()))
         }
         if isAt(.if) || isAtModification {
-            throw refusal("A transaction with IF has all its writes inside of one IF … END IF")
+            throw invalidStatement("A transaction with IF has all its writes inside of one IF … END IF")
         }
         return branches
     }

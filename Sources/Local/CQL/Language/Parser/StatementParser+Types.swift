@@ -19,13 +19,13 @@ extension StatementParser {
                 advance()
                 return .native(native)
             }
-            if peek(1).kind == .less, let type = try parametrisedType() { return type }
+            if peek(1).kind == .less, let type = try parameterizedType() { return type }
         }
         return .userDefined(try userTypeName())
     }
 
     /// Reads a parameterized type. Returns nil without advancing if there is none.
-    private mutating func parametrisedType() throws(CQLSyntaxError) -> TypeName? {
+    private mutating func parameterizedType() throws(CQLSyntaxError) -> TypeName? {
         let keyword = current.keyword
         guard [.list, .set, .map, .tuple, .vector, .frozen].contains(keyword) else { return nil }
         advance()
@@ -84,7 +84,7 @@ extension StatementParser {
         }
         let type = try name()
         if lexeme.kind == .identifier, StatementParser.reservedTypeNames.contains(type) {
-            throw refusal("Invalid (reserved) user type name " + type)
+            throw invalidStatement("Invalid (reserved) user type name " + type)
         }
         return QualifiedName(keyspace: keyspace, name: type)
     }

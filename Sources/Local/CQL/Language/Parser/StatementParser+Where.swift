@@ -19,7 +19,7 @@ extension StatementParser {
     private mutating func indexExpression(after relationCount: Int) throws(CQLSyntaxError) -> IndexExpression {
         advance()
         advance()
-        try refuseBindMarker(of: "index")
+        try rejectBindMarker(of: "index")
         let index = try name()
         try expect(.comma)
         let expression = IndexExpression(index: index, term: try term(), precedingRelationCount: relationCount)

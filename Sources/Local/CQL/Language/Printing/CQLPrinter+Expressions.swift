@@ -68,7 +68,7 @@ extension CQLPrinter {
     }
 
     private func needsParentheses(_ inner: ArithmeticOperator, in outer: ArithmeticOperator, _ isRight: Bool) -> Bool {
-        isRight ? inner.bindingStrength <= outer.bindingStrength : inner.bindingStrength < outer.bindingStrength
+        isRight ? inner.precedence <= outer.precedence : inner.precedence < outer.precedence
     }
 
     private func primary(_ term: Term) -> String {
@@ -131,7 +131,7 @@ extension CQLPrinter {
 
 extension ArithmeticOperator {
     /// The precedence. Higher values bind more tightly.
-    fileprivate var bindingStrength: Int {
+    fileprivate var precedence: Int {
         switch self {
         case .add, .subtract: 1
         case .multiply, .divide, .remainder: 2

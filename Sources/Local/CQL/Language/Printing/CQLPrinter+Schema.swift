@@ -85,7 +85,7 @@ extension CQLPrinter {
 
     private func mask(_ mask: ColumnMask) -> String {
         switch mask {
-        case .standard: "MASKED WITH DEFAULT"
+        case .defaultMask: "MASKED WITH DEFAULT"
         case .function(let function, let arguments):
             "MASKED WITH " + qualifiedFunction(function) + "(" + terms(arguments) + ")"
         }

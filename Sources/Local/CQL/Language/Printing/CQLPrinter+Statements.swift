@@ -13,7 +13,7 @@ extension CQLPrinter {
             "TRUNCATE TABLE " + qualified(table) + using(UsingClause(timeout: timeout))
         case .use(let keyspace): "USE " + name(keyspace)
         case .describe(let statement): describe(statement)
-        case .explain(let statement): "EXPLAIN " + (statement.isCarriedOut ? "ANALYZE " : "") + select(statement.select)
+        case .explain(let statement): "EXPLAIN " + (statement.isAnalyze ? "ANALYZE " : "") + select(statement.select)
         case .backup(let statement): backup(statement)
         default: schemaStatement(statement) ?? roleStatement(statement) ?? ""
         }

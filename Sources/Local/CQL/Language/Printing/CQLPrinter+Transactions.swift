@@ -10,7 +10,7 @@ extension CQLPrinter {
         var text: String =
             "BEGIN TRANSACTION " + (options.isEmpty ? "" : "USING \(options.joined(separator: " AND ")) ")
         for variable in statement.variables { text += "LET \(name(variable.name)) = (\(select(variable.select))); " }
-        switch statement.answer {
+        switch statement.resultClause {
         case .none: break
         case .select(let answer): text += select(answer) + "; "
         case .references(let outputs):

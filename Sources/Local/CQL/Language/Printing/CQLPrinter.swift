@@ -1,6 +1,6 @@
 /// Prints statements and their parts as CQL text.
 struct CQLPrinter {
-    static let forReading = CQLPrinter(quotesNames: true)
+    static let forParsing = CQLPrinter(quotesNames: true)
     static let forResultNames = CQLPrinter(quotesNames: false)
 
     /// Whether the text must parse again. Result column names are only displayed, so they are not quoted.

@@ -1,26 +1,26 @@
 extension Statement {
     /// The statement as text that parses to an equal statement, without a semicolon.
-    package var cqlText: String { CQLPrinter.forReading.statement(self) }
+    package var cqlText: String { CQLPrinter.forParsing.statement(self) }
 }
 
 extension Term {
     /// The term as text that parses to an equal term.
-    package var cqlText: String { CQLPrinter.forReading.term(self) }
+    package var cqlText: String { CQLPrinter.forParsing.term(self) }
 }
 
 extension Literal {
     /// The literal as CQL text.
-    package var cqlText: String { CQLPrinter.forReading.literal(self) }
+    package var cqlText: String { CQLPrinter.forParsing.literal(self) }
 }
 
 extension TypeName {
     /// The type as CQL text.
-    package var cqlText: String { CQLPrinter.forReading.type(self) }
+    package var cqlText: String { CQLPrinter.forParsing.type(self) }
 }
 
 extension Selector {
     /// The selector as text that parses to an equal selector.
-    package var cqlText: String { CQLPrinter.forReading.selector(self) }
+    package var cqlText: String { CQLPrinter.forParsing.selector(self) }
 
     /// The result column name if there is no alias. Names are unquoted, and functions appear as written, without the
     /// keyspace that they resolve to.
@@ -28,19 +28,19 @@ extension Selector {
 }
 
 extension Relation {
-    package var cqlText: String { CQLPrinter.forReading.relation(self) }
+    package var cqlText: String { CQLPrinter.forParsing.relation(self) }
 }
 
 extension WhereClause {
     /// The text after WHERE.
-    package var cqlText: String { CQLPrinter.forReading.relations(self) }
+    package var cqlText: String { CQLPrinter.forParsing.relations(self) }
 }
 
 extension Property {
-    package var cqlText: String { CQLPrinter.forReading.property(self) }
+    package var cqlText: String { CQLPrinter.forParsing.property(self) }
 }
 
 extension QualifiedName {
     /// The name with its keyspace, both quoted where needed.
-    package var cqlText: String { CQLPrinter.forReading.qualified(self) }
+    package var cqlText: String { CQLPrinter.forParsing.qualified(self) }
 }

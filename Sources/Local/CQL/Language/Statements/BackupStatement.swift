@@ -57,7 +57,7 @@ package struct BackupStatement: Hashable, Sendable {
 
     /// Whether a text begins like one of these statements. Reads and writes are ruled out without an allocation.
     package static func begins(_ text: String) -> Bool {
-        let start: Substring.UTF8View = text.utf8.drop(while: Lexer.isBlank)
+        let start: Substring.UTF8View = text.utf8.drop(while: Lexer.isWhitespace)
         guard let first = start.first, let second = start.dropFirst().first else { return false }
         switch (Unicode.Scalar(first | 0x20), Unicode.Scalar(second | 0x20)) {
         case ("s", "e"), ("i", "n"), ("u", "p"), ("d", "e"), ("b", "e"): return false
@@ -66,7 +66,7 @@ package struct BackupStatement: Hashable, Sendable {
         let bytes: [UInt8] = Array(start)
         var offset: Int = 0
         func nextWord() -> String {
-            while let end = Lexer.hiddenEnd(in: bytes, at: offset), end > offset, end <= bytes.count { offset = end }
+            while let end = Lexer.triviaEnd(in: bytes, at: offset), end > offset, end <= bytes.count { offset = end }
             let word: ArraySlice<UInt8> = bytes[offset...].prefix(while: Lexer.isWordByte)
             offset += word.count
             return String(decoding: word, as: UTF8.self).lowercased()

@@ -2,10 +2,10 @@
 package struct ExplainStatement: Hashable, Sendable {
     package let select: SelectStatement
     /// Whether the query is also executed and measured (`EXPLAIN ANALYZE`).
-    package let isCarriedOut: Bool
+    package let isAnalyze: Bool
 
     package init(select: SelectStatement, isCarriedOut: Bool) {
         self.select = select
-        self.isCarriedOut = isCarriedOut
+        self.isAnalyze = isCarriedOut
     }
 }

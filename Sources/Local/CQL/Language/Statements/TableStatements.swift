@@ -30,7 +30,7 @@ package struct ColumnDeclaration: Hashable, Sendable {
 /// MASKED WITH: what roles without the UNMASK permission see instead of the value.
 package enum ColumnMask: Hashable, Sendable {
     /// MASKED WITH DEFAULT.
-    case standard
+    case defaultMask
     case function(QualifiedName, [Term])
 }
 

@@ -12,7 +12,7 @@ package struct TransactionStatement: Hashable, Sendable {
         package let alias: String?
     }
 
-    package enum Answer: Hashable, Sendable {
+    package enum ResultClause: Hashable, Sendable {
         case none
         case references([Output])
         case select(SelectStatement)
@@ -28,7 +28,7 @@ package struct TransactionStatement: Hashable, Sendable {
     package let id: Term?
     package let timeout: Term?
     package let variables: [Variable]
-    package let answer: Answer
+    package let resultClause: ResultClause
     /// The first one whose condition holds is executed.
     package let branches: [Branch]
 }

@@ -38,7 +38,7 @@ enum BodyCompression {
             try check(length, of: block.count, expansion: maximumLZ4Expansion, limit: limit)
             try decompressBlock(block, byteCount: length, into: &writer)
         case .snappy:
-            guard let announced = Snappy.announcedLength(body) else {
+            guard let announced = Snappy.declaredLength(body) else {
                 throw FrameFailure(fault: .damagedCompression)
             }
             try check(announced.byteCount, of: body.count, expansion: Snappy.maximumExpansion, limit: limit)

@@ -35,12 +35,12 @@ public struct FrameSplitter: ~Copyable {
     private var scratch = ByteWriter(capacity: 16)
     private var scratchPosition = 0
     private var scratchHoldsSegment = false
-    private var scratchIsHandedOut = false
+    private var isScratchBorrowed = false
     /// Reassembles a multi-segment envelope: the bytes received so far, and the total size (0 while unknown).
     private var assembly = ByteWriter(capacity: 16)
     private var assemblyByteCount = 0
     private var assemblySkipped = 0
-    private var assemblyIsHandedOut = false
+    private var isAssemblyBorrowed = false
 
     public init(side: Side, limits: FrameLimits = .server) {
         self.side = side
@@ -67,8 +67,8 @@ public struct FrameSplitter: ~Copyable {
 
     /// Finds the next envelope at the front of the buffered bytes.
     public mutating func next(_ buffer: UnsafeRawBufferPointer) -> FrameStep {
-        if scratchIsHandedOut || assemblyIsHandedOut { takeBack() }
-        return isSegmented ? nextInSegments(buffer) : nextBare(buffer)
+        if isScratchBorrowed || isAssemblyBorrowed { reclaimBuffers() }
+        return isSegmented ? nextInSegments(buffer) : nextUnsegmented(buffer)
     }
 
     /// A fast path of `next` for a complete, valid, uncompressed envelope. If it returns nil, call `next`.
@@ -81,7 +81,7 @@ public struct FrameSplitter: ~Copyable {
         if isSegmented {
             if segmentLeft < 0 {
                 guard assembly.isEmpty, assemblySkipped == 0,
-                    let byteCount = FrameSplitter.usualSegment(base + start, left)
+                    let byteCount = FrameSplitter.fastPathSegment(base + start, left)
                 else { return nil }
                 start &+= Segment.plainHeaderByteCount
                 left = byteCount
@@ -90,7 +90,7 @@ public struct FrameSplitter: ~Copyable {
                 left = segmentLeft
             }
         }
-        guard let header = usualHeader(base + start, left), !header.flags.contains(.compressed) else { return nil }
+        guard let header = fastPathHeader(base + start, left), !header.flags.contains(.compressed) else { return nil }
         let byteCount: Int = FrameHeader.byteCount &+ header.bodyByteCount
         guard byteCount <= left else { return nil }
         consumed = start &+ byteCount
@@ -108,11 +108,11 @@ public struct FrameSplitter: ~Copyable {
     }
 
     /// Whether `next` has nothing to return or clean up until more bytes arrive.
-    public var isAtRest: Bool { !scratchHoldsSegment && !scratchIsHandedOut && !assemblyIsHandedOut }
+    public var isAtRest: Bool { !scratchHoldsSegment && !isScratchBorrowed && !isAssemblyBorrowed }
 
     /// Returns the payload size if a complete, self-contained segment with valid checksums is at `base`.
     @inline(__always)
-    private static func usualSegment(_ base: UnsafeRawPointer, _ available: Int) -> Int? {
+    private static func fastPathSegment(_ base: UnsafeRawPointer, _ available: Int) -> Int? {
         let framing: Int = Segment.plainHeaderByteCount &+ Segment.trailerByteCount
         guard available >= framing else { return nil }
         let stored = UInt64(littleEndian: base.loadUnaligned(as: UInt64.self)) & 0xFFFF_FFFF_FFFF
@@ -125,33 +125,33 @@ public struct FrameSplitter: ~Copyable {
         return checksum == Segment.crc32(UnsafeRawBufferPointer(start: payload, count: byteCount)) ? byteCount : nil
     }
 
-    private mutating func takeBack() {
-        if scratchIsHandedOut {
+    private mutating func reclaimBuffers() {
+        if isScratchBorrowed {
             scratch.removeAll(keepingAtMost: limits.keptScratchByteCount)
-            scratchIsHandedOut = false
+            isScratchBorrowed = false
         }
-        if assemblyIsHandedOut {
+        if isAssemblyBorrowed {
             assembly.removeAll(keepingAtMost: limits.keptScratchByteCount)
-            assemblyIsHandedOut = false
+            isAssemblyBorrowed = false
             assemblyByteCount = 0
         }
     }
 
     // MARK: Unsegmented envelopes
 
-    private mutating func nextBare(_ buffer: UnsafeRawBufferPointer) -> FrameStep {
+    private mutating func nextUnsegmented(_ buffer: UnsafeRawBufferPointer) -> FrameStep {
         let start = min(skipped, buffer.count)
         skipped -= start
         guard skipped == 0, let base = buffer.baseAddress else { return .needMore(consumed: start) }
         let available = buffer.count - start
-        if let header = usualHeader(base + start, available), !header.flags.contains(.compressed) {
+        if let header = fastPathHeader(base + start, available), !header.flags.contains(.compressed) {
             let end = FrameHeader.byteCount + header.bodyByteCount
             guard available >= end else { return .needMore(consumed: start) }
             let body = UnsafeRawBufferPointer(
                 start: base + start + FrameHeader.byteCount, count: header.bodyByteCount)
             return .envelope(Envelope(header: header, body: body), consumed: start + end)
         }
-        switch judge(base + start, available) {
+        switch validateHeader(base + start, available) {
         case .incomplete: return .needMore(consumed: start)
         case .unsupported(let client): return .unsupportedVersion(client)
         case .broken(let fault, let stream): return .broken(fault, stream: stream)
@@ -159,7 +159,7 @@ public struct FrameSplitter: ~Copyable {
             let here = min(byteCount, available)
             skipped = byteCount - here
             return .rejected(fault, stream: stream, consumed: start + here)
-        case .sound(let header):
+        case .valid(let header):
             let end = FrameHeader.byteCount + header.bodyByteCount
             guard available >= end else { return .needMore(consumed: start) }
             if side == .server, version == nil { version = header.version }
@@ -176,7 +176,7 @@ public struct FrameSplitter: ~Copyable {
         _ header: FrameHeader, _ body: UnsafeRawBufferPointer, consumed: Int
     ) -> FrameStep {
         scratch.removeAll()
-        scratchIsHandedOut = true
+        isScratchBorrowed = true
         do throws(FrameFailure) {
             try BodyCompression.decompressBody(
                 body, with: compression, limit: limits.frameByteCount - FrameHeader.byteCount, into: &scratch)
@@ -217,7 +217,7 @@ public struct FrameSplitter: ~Copyable {
             return nil
         }
         guard rest.count >= segmentLeft + Segment.trailerByteCount else { return .needMore(consumed: consumed) }
-        let taken = takeContained(UnsafeRawBufferPointer(rebasing: rest[..<segmentLeft]))
+        let taken = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: rest[..<segmentLeft]))
         consumed += taken.byteCount
         segmentLeft -= taken.byteCount
         if segmentLeft == 0 {
@@ -235,13 +235,13 @@ public struct FrameSplitter: ~Copyable {
             return nil
         }
         let all = scratch.withUnsafeBytes { $0 }
-        let taken = takeContained(UnsafeRawBufferPointer(rebasing: all[scratchPosition...]))
+        let taken = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: all[scratchPosition...]))
         scratchPosition += taken.byteCount
         return taken.step(consumed)
     }
 
     /// An envelope read from a self-contained segment, or the reason it was rejected.
-    private struct Taken {
+    private struct ContainedEnvelope {
         var header: FrameHeader?
         var body = UnsafeRawBufferPointer(start: nil, count: 0)
         var fault: FrameFault = .strayEnvelope
@@ -256,29 +256,29 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
-    private mutating func takeContained(_ payload: UnsafeRawBufferPointer) -> Taken {
-        guard let base = payload.baseAddress else { return Taken(isFatal: true) }
-        if let header = usualHeader(base, payload.count) {
+    private mutating func readContainedEnvelope(_ payload: UnsafeRawBufferPointer) -> ContainedEnvelope {
+        guard let base = payload.baseAddress else { return ContainedEnvelope(isFatal: true) }
+        if let header = fastPathHeader(base, payload.count) {
             let end = FrameHeader.byteCount + header.bodyByteCount
             if end <= payload.count {
                 let body = UnsafeRawBufferPointer(rebasing: payload[FrameHeader.byteCount..<end])
-                return Taken(header: header, body: body, byteCount: end)
+                return ContainedEnvelope(header: header, body: body, byteCount: end)
             }
         }
-        switch judge(base, payload.count) {
-        case .incomplete: return Taken(isFatal: true)
+        switch validateHeader(base, payload.count) {
+        case .incomplete: return ContainedEnvelope(isFatal: true)
         case .unsupported(let client):
             let fault = FrameFault.versionChanged(got: client.number, connection: version ?? .v5)
-            return Taken(fault: fault, stream: client.stream, isFatal: true)
-        case .broken(let fault, let stream): return Taken(fault: fault, stream: stream, isFatal: true)
+            return ContainedEnvelope(fault: fault, stream: client.stream, isFatal: true)
+        case .broken(let fault, let stream): return ContainedEnvelope(fault: fault, stream: stream, isFatal: true)
         case .rejected(let fault, let stream, let byteCount):
             let isFatal = byteCount > payload.count
-            return Taken(fault: fault, stream: stream, isFatal: isFatal, byteCount: isFatal ? 0 : byteCount)
-        case .sound(let header):
+            return ContainedEnvelope(fault: fault, stream: stream, isFatal: isFatal, byteCount: isFatal ? 0 : byteCount)
+        case .valid(let header):
             let end = FrameHeader.byteCount + header.bodyByteCount
-            guard end <= payload.count else { return Taken(stream: header.stream, isFatal: true) }
+            guard end <= payload.count else { return ContainedEnvelope(stream: header.stream, isFatal: true) }
             let body = UnsafeRawBufferPointer(rebasing: payload[FrameHeader.byteCount..<end])
-            return Taken(header: header, body: body, byteCount: end)
+            return ContainedEnvelope(header: header, body: body, byteCount: end)
         }
     }
 
@@ -348,13 +348,13 @@ public struct FrameSplitter: ~Copyable {
         assembly.write(part)
         if assemblyByteCount == 0 {
             guard assembly.count >= FrameHeader.byteCount else { return nil }
-            if let step = try judgeAssembly(consumed) { return step }
+            if let step = try validateAssembly(consumed) { return step }
         }
         guard assembly.count <= assemblyByteCount else { throw FrameFailure(fault: .strayEnvelope) }
         guard assembly.count == assemblyByteCount else { return nil }
-        assemblyIsHandedOut = true
+        isAssemblyBorrowed = true
         let whole = assembly.withUnsafeBytes { $0 }
-        guard let base = whole.baseAddress, case .sound(let header) = judge(base, whole.count) else {
+        guard let base = whole.baseAddress, case .valid(let header) = validateHeader(base, whole.count) else {
             throw FrameFailure(fault: .strayEnvelope)
         }
         let body = UnsafeRawBufferPointer(rebasing: whole[FrameHeader.byteCount...])
@@ -362,12 +362,12 @@ public struct FrameSplitter: ~Copyable {
     }
 
     /// Reads the total size of a multi-segment envelope from its header. Returns a step if the envelope is rejected.
-    private mutating func judgeAssembly(_ consumed: Int) throws(FrameFailure) -> FrameStep? {
+    private mutating func validateAssembly(_ consumed: Int) throws(FrameFailure) -> FrameStep? {
         let begun = assembly.withUnsafeBytes { $0 }
         guard let base = begun.baseAddress else { return nil }
-        switch judge(base, begun.count) {
+        switch validateHeader(base, begun.count) {
         case .incomplete: return nil
-        case .sound(let header):
+        case .valid(let header):
             assemblyByteCount = FrameHeader.byteCount + header.bodyByteCount
             return nil
         case .unsupported(let client):
@@ -383,19 +383,19 @@ public struct FrameSplitter: ~Copyable {
 
     // MARK: Headers
 
-    private enum Judgement {
+    private enum HeaderValidation {
         case incomplete
-        case sound(FrameHeader)
+        case valid(FrameHeader)
         case rejected(FrameFault, stream: Int16, byteCount: Int)
         case unsupported(UnsupportedVersion)
         case broken(FrameFault, stream: Int16)
     }
 
-    /// A fast path of `judge`. Returns the header at `base` if it is valid and needs no special handling.
+    /// A fast path of `validateHeader`. Returns the header at `base` if it is valid and needs no special handling.
     ///
     /// It changes nothing, but is `mutating` because a nonmutating method would copy the entire splitter.
     @inline(__always)
-    private mutating func usualHeader(_ base: UnsafeRawPointer, _ available: Int) -> FrameHeader? {
+    private mutating func fastPathHeader(_ base: UnsafeRawPointer, _ available: Int) -> FrameHeader? {
         guard available >= FrameHeader.byteCount, let version else { return nil }
         let raw = RawFrameHeader(loadingFrom: base)
         let isServer = side == .server
@@ -409,16 +409,16 @@ public struct FrameSplitter: ~Copyable {
     }
 
     /// Validates the envelope header at `base`. It does not check whether the body has arrived.
-    private func judge(_ base: UnsafeRawPointer, _ available: Int) -> Judgement {
+    private func validateHeader(_ base: UnsafeRawPointer, _ available: Int) -> HeaderValidation {
         guard available > 0 else { return .incomplete }
         let first = base.load(as: UInt8.self)
         let number = first & 0x7F
-        guard let stated = ProtocolVersion(rawValue: number) else { return judgeUnknown(number, base, available) }
+        guard let stated = ProtocolVersion(rawValue: number) else { return classifyUnsupportedVersion(number, base, available) }
         guard available >= FrameHeader.byteCount else { return .incomplete }
         let raw = RawFrameHeader(loadingFrom: base)
         // A beta version without the beta flag counts as unsupported.
         if stated.isBeta, !FrameFlags(rawValue: raw.flags).contains(.useBeta) {
-            return judgeUnknown(number, base, available)
+            return classifyUnsupportedVersion(number, base, available)
         }
         guard raw.length >= 0 else { return .broken(.negativeLength(raw.length), stream: raw.stream) }
         let byteCount = FrameHeader.byteCount + Int(raw.length)
@@ -437,14 +437,14 @@ public struct FrameSplitter: ~Copyable {
         guard opcode.isRequest == isRequest, isRequest == (side == .server) else {
             return .rejected(.wrongDirection(opcode), stream: raw.stream, byteCount: byteCount)
         }
-        return .sound(
+        return .valid(
             FrameHeader(
                 version: stated, flags: FrameFlags(rawValue: raw.flags), stream: raw.stream, opcode: opcode,
                 bodyByteCount: Int(raw.length)))
     }
 
     /// Versions 1 and 2 have an eight-byte header with a one-byte stream ID. Others are assumed to use the v3 layout.
-    private func judgeUnknown(_ number: UInt8, _ base: UnsafeRawPointer, _ available: Int) -> Judgement {
+    private func classifyUnsupportedVersion(_ number: UInt8, _ base: UnsafeRawPointer, _ available: Int) -> HeaderValidation {
         let isShort = number == 1 || number == 2
         guard available >= (isShort ? 8 : FrameHeader.byteCount) else { return .incomplete }
         let flags = base.load(fromByteOffset: 1, as: UInt8.self)

@@ -20,7 +20,7 @@ enum Segment {
     static func crc24(_ bytes: UInt64, byteCount: Int) -> UInt32 {
         var crc: UInt32 = 0x87_5060
         var rest = bytes
-        let steps: UnsafePointer<UInt32> = crc24Steps
+        let steps: UnsafePointer<UInt32> = crc24Table
         for _ in 0..<byteCount {
             crc = unsafe (crc & 0xFFFF) << 8 ^ steps[Int((crc >> 16 ^ UInt32(truncatingIfNeeded: rest)) & 0xFF)]
             rest >>= 8
@@ -29,7 +29,7 @@ enum Segment {
     }
 
     /// The CRC-24 lookup table, indexed by the byte that is shifted out. Never modified after initialization.
-    private nonisolated(unsafe) static let crc24Steps: UnsafePointer<UInt32> = {
+    private nonisolated(unsafe) static let crc24Table: UnsafePointer<UInt32> = {
         let steps = UnsafeMutablePointer<UInt32>.allocate(capacity: 256)
         for byte in 0..<256 {
             var crc = UInt32(byte) << 16

@@ -89,7 +89,7 @@ public struct QueryParameters: Equatable, Sendable {
         }
         // Most requests have only values and the skip-metadata flag.
         guard flags.rawValue & ~0x43 != 0 else { return }
-        try readRareParts(&reader)
+        try readOptionalFields(&reader)
     }
 
     /// Returns the total size of the values at the front of `body`, and checks their bounds.
@@ -139,7 +139,7 @@ public struct QueryParameters: Equatable, Sendable {
     }
 
     @usableFromInline
-    mutating func readRareParts(_ reader: inout ByteReader) throws(ProtocolError) {
+    mutating func readOptionalFields(_ reader: inout ByteReader) throws(ProtocolError) {
         if flags.contains(.pageSize) {
             pageSize = try reader.readInt("the page size")
         }

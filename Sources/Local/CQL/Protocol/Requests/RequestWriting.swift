@@ -45,7 +45,7 @@ public struct QueryOptions: Equatable, Sendable {
             writer.write(UInt16(truncatingIfNeeded: valueCount))
             writeValues(&writer)
         }
-        if present.rawValue & ~0x43 != 0 { writeRareParts(into: &writer, present: present) }
+        if present.rawValue & ~0x43 != 0 { writeOptionalFields(into: &writer, present: present) }
     }
 
     /// Appends the parameters with the values and their optional names.
@@ -66,7 +66,7 @@ public struct QueryOptions: Equatable, Sendable {
         let present = flags(version).intersection(allowed)
         writer.write(consistency)
         QueryOptions.write(present, into: &writer, version: version)
-        writeRareParts(into: &writer, present: present)
+        writeOptionalFields(into: &writer, present: present)
     }
 
     @usableFromInline
@@ -92,7 +92,7 @@ public struct QueryOptions: Equatable, Sendable {
     }
 
     @usableFromInline
-    func writeRareParts(into writer: inout ByteWriter, present: QueryFlags) {
+    func writeOptionalFields(into writer: inout ByteWriter, present: QueryFlags) {
         if present.contains(.pageSize), let pageSize { writer.write(pageSize) }
         if present.contains(.pagingState), let pagingState { writer.writeValue(pagingState) }
         if present.contains(.serialConsistency), let serialConsistency { writer.write(serialConsistency) }

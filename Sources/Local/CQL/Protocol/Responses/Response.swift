@@ -55,11 +55,11 @@ extension Envelope {
     @inlinable
     public func requestBody() throws(ProtocolError) -> UnsafeRawBufferPointer {
         guard header.flags.contains(.customPayload) else { return body }
-        return try bodyBehindPayload()
+        return try bodyAfterPayload()
     }
 
     @usableFromInline
-    func bodyBehindPayload() throws(ProtocolError) -> UnsafeRawBufferPointer {
+    func bodyAfterPayload() throws(ProtocolError) -> UnsafeRawBufferPointer {
         guard header.version.hasWarnings else {
             throw ProtocolError("Received frame with CUSTOM_PAYLOAD flag for native protocol version < 4")
         }

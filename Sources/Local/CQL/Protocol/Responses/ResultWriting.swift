@@ -10,7 +10,7 @@ public enum ResultKind: Int32, Sendable {
 }
 
 /// The offset of the row count in a Rows result, which is filled in after all rows are written.
-public struct RowCountPlace: Sendable {
+public struct RowCountOffset: Sendable {
     @usableFromInline let offset: Int
 
     @usableFromInline
@@ -33,11 +33,11 @@ extension ByteWriter {
     public mutating func beginRows(
         _ metadata: ResultMetadata, version: ProtocolVersion, pagingState: [UInt8]? = nil, isSkipped: Bool = false,
         isChanged: Bool = false
-    ) -> RowCountPlace {
+    ) -> RowCountOffset {
         write(ResultKind.rows.rawValue)
         metadata.write(
             into: &self, version: version, pagingState: pagingState, isSkipped: isSkipped, isChanged: isChanged)
-        let place = RowCountPlace(offset: count)
+        let place = RowCountOffset(offset: count)
         write(UInt32(0))
         return place
     }
@@ -56,7 +56,7 @@ extension ByteWriter {
 
     /// Fills in the row count.
     @inlinable
-    public mutating func endRows(_ place: RowCountPlace, rowCount: Int) {
+    public mutating func endRows(_ place: RowCountOffset, rowCount: Int) {
         overwrite(UInt32(truncatingIfNeeded: rowCount), at: place.offset)
     }
 

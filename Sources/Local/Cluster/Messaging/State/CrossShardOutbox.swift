@@ -2,16 +2,16 @@ import Primitives
 
 /// The batches that one loop iteration has collected for other loops, and a pool of spare ones.
 struct CrossShardOutbox {
-    private var batches: [LoopParcel?] = []
-    private var spareBatches: [LoopParcel] = []
+    private var batches: [CrossShardBatch?] = []
+    private var spareBatches: [CrossShardBatch] = []
     private(set) var hasBatches = false
 
     /// The open batch for a loop.
     @inline(__always)
-    subscript(loopIndex: Int) -> LoopParcel? { loopIndex < batches.count ? batches[loopIndex] : nil }
+    subscript(loopIndex: Int) -> CrossShardBatch? { loopIndex < batches.count ? batches[loopIndex] : nil }
 
-    mutating func openBatch(for loopIndex: Int) -> LoopParcel {
-        let batch: LoopParcel = spareBatches.popLast() ?? LoopParcel()
+    mutating func openBatch(for loopIndex: Int) -> CrossShardBatch {
+        let batch: CrossShardBatch = spareBatches.popLast() ?? CrossShardBatch()
         while batches.count <= loopIndex { batches.append(nil) }
         batches[loopIndex] = batch
         hasBatches = true
@@ -24,12 +24,12 @@ struct CrossShardOutbox {
         return batches.indices
     }
 
-    mutating func dequeue(for loopIndex: Int) -> LoopParcel? { batches[loopIndex].take() }
+    mutating func dequeue(for loopIndex: Int) -> CrossShardBatch? { batches[loopIndex].take() }
 
     /// Empties a delivered batch and keeps it for reuse.
-    mutating func recycle(_ batch: LoopParcel) {
+    mutating func recycle(_ batch: CrossShardBatch) {
         batch.entries.removeAll(keepingCapacity: batch.entries.capacity <= 1_024)
-        batch.bodies.removeAll(keepingAtMost: LoopParcel.kept.byteCount)
-        if spareBatches.count < LoopParcel.kept.count { spareBatches.append(batch) }
+        batch.bodies.removeAll(keepingAtMost: CrossShardBatch.kept.byteCount)
+        if spareBatches.count < CrossShardBatch.kept.count { spareBatches.append(batch) }
     }
 }

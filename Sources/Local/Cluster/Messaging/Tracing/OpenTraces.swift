@@ -1,6 +1,6 @@
 /// The traces of incoming requests that have no response yet, by number.
 ///
-/// A `ReplyPlace` holds only integers, so it refers to its trace by number. A trace that never gets a response is
+/// A `ReplyAddress` holds only integers, so it refers to its trace by number. A trace that never gets a response is
 /// discarded some time after its deadline. Confined to a loop.
 struct OpenTraces {
     private struct Entry {

@@ -9,12 +9,12 @@ extension ShardMessages {
     private static let sessionByteCount = 16
 
     /// Returns the trace of an incoming request, or nil if it is not traced.
-    package func trace(of place: ReplyPlace) -> RequestTrace? {
+    package func trace(of place: ReplyAddress) -> RequestTrace? {
         place.isTraced ? openTraces.find(place.trace) : nil
     }
 
     /// Returns a reply address whose response carries `trace` instead of the message's own trace.
-    package func place(_ place: ReplyPlace, with trace: RequestTrace) -> ReplyPlace {
+    package func place(_ place: ReplyAddress, with trace: RequestTrace) -> ReplyAddress {
         place.with(trace: openTraces.insert(trace, until: place.deadlineNanoseconds, now: now))
     }
 
@@ -26,12 +26,12 @@ extension ShardMessages {
     /// Returns a node's address as shown in traces.
     package func traceText(of node: NodeID) -> String {
         let address: SocketAddress? =
-            node == context.identity.node ? context.identity.address : directory.places[node]?.address
+            node == context.identity.node ? context.identity.address : directory.locations[node]?.address
         return address.traceText
     }
 
     /// Dispatches a traced request.
-    func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
+    func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
         let span = unsafe RawSpan(_unsafeBytes: body)
         guard let session = UUID(span) else {
             return fail(place, code: TransportFailure.handlerFailed, reason: "The message is truncated")
@@ -44,19 +44,19 @@ extension ShardMessages {
     }
 
     /// Passes the events of a traced response to its receiver. Returns the rest of the body, or nil if it is corrupt.
-    func takeEvents(
+    func extractTraceEvents(
         of body: UnsafeRawBufferPointer, for receiver: any ReplyReceiver
     ) -> UnsafeRawBufferPointer? {
         var reader = ByteReader(unsafe RawSpan(_unsafeBytes: body))
         guard let events = try? TraceEvent.read(from: &reader) else { return nil }
-        (receiver as? TracedReceiver)?.took(events)
+        (receiver as? TracedReceiver)?.addEvents(events)
         return UnsafeRawBufferPointer(rebasing: body[reader.offset...])
     }
 
     /// Begins a response with the events that were recorded on this node.
-    func beginTracedReply(_ place: ReplyPlace, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
-        guard let trace = openTraces.take(place.trace) else { return link.beginAnswer(place, flags) ? link : nil }
-        guard link.beginAnswer(place, flags | MessageHeader.traced) else { return nil }
+    func beginTracedReply(_ place: ReplyAddress, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
+        guard let trace = openTraces.take(place.trace) else { return link.beginResponse(place, flags) ? link : nil }
+        guard link.beginResponse(place, flags | MessageHeader.traced) else { return nil }
         trace.add("Enqueuing response to \(link.traceText)")
         TraceEvent.write(trace.takeEvents(), to: &link.output)
         return link

@@ -23,7 +23,7 @@ final class TracedReceiver: ReplyReceiver {
         trace.messageEnded()
     }
 
-    func took(_ events: [TraceEvent]) { trace.add(events) }
+    func addEvents(_ events: [TraceEvent]) { trace.add(events) }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         trace.add("\(verb.traceName)_RSP message received from \(address)")

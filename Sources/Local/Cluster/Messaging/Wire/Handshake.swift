@@ -15,9 +15,9 @@ package struct Hello: Equatable, Sendable {
     static let magic: UInt32 = 0x4D52_5449
 
     /// The format version that the sender's cluster writes. The receiver must support it.
-    package var written: Formats
+    package var written: FormatVersion
     /// The newest version that the sender supports.
-    package var known: Formats
+    package var known: FormatVersion
     package var lane: Lane
     package var clusterName: String
     /// Zero if the sender does not belong to a cluster yet.
@@ -30,7 +30,7 @@ package struct Hello: Equatable, Sendable {
     package var epoch: UInt64
 
     package init(
-        written: Formats = .first, known: Formats = .newest, lane: Lane, clusterName: String, clusterID: UUID,
+        written: FormatVersion = .first, known: FormatVersion = .newest, lane: Lane, clusterName: String, clusterID: UUID,
         sender: NodeID, wanted: NodeID, address: SocketAddress, epoch: UInt64
     ) {
         self.written = written
@@ -72,8 +72,8 @@ package struct Hello: Equatable, Sendable {
     }
 
     private init(_ reader: inout ByteReader) throws(DecodingError) {
-        self.written = Formats(rawValue: try reader.readUInt16())
-        self.known = Formats(rawValue: try reader.readUInt16())
+        self.written = FormatVersion(rawValue: try reader.readUInt16())
+        self.known = FormatVersion(rawValue: try reader.readUInt16())
         guard let lane = Lane(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: reader.offset, what: "no lane has this number")
         }
@@ -97,12 +97,12 @@ package struct Hello: Equatable, Sendable {
 /// The response of a node that accepts a connection.
 package struct Welcome: Equatable, Sendable {
     /// The newest format version that both nodes support.
-    package var formats: Formats
+    package var formats: FormatVersion
     package var node: NodeID
     package var clusterID: UUID
     package var epoch: UInt64
 
-    package init(formats: Formats, node: NodeID, clusterID: UUID, epoch: UInt64) {
+    package init(formats: FormatVersion, node: NodeID, clusterID: UUID, epoch: UInt64) {
         self.formats = formats
         self.node = node
         self.clusterID = clusterID
@@ -128,7 +128,7 @@ package struct HandshakeRefusal: Error, Equatable, Sendable {
 }
 
 /// The response to a `Hello`.
-package enum HandshakeAnswer: Equatable, Sendable {
+package enum HandshakeResponse: Equatable, Sendable {
     case welcome(Welcome)
     case refusal(HandshakeRefusal)
 
@@ -137,7 +137,7 @@ package enum HandshakeAnswer: Equatable, Sendable {
     private static let reasonByteCount = 2_048
 
     package func write(to writer: inout ByteWriter) {
-        let start: Int = Envelope.begin(HandshakeAnswer.magic, in: &writer)
+        let start: Int = Envelope.begin(HandshakeResponse.magic, in: &writer)
         switch self {
         case .welcome(let welcome):
             writer.write(UInt8(1))
@@ -148,20 +148,20 @@ package enum HandshakeAnswer: Equatable, Sendable {
         case .refusal(let refusal):
             writer.write(UInt8(2))
             writer.write(refusal.code)
-            let reason = Array(refusal.reason.utf8.prefix(HandshakeAnswer.reasonByteCount))
+            let reason = Array(refusal.reason.utf8.prefix(HandshakeResponse.reasonByteCount))
             writer.write(UInt16(truncatingIfNeeded: reason.count))
             writer.write(reason)
         }
         Envelope.end(in: &writer, from: start)
     }
 
-    package static func read(_ bytes: UnsafeRawBufferPointer) -> HandshakeStep<HandshakeAnswer> {
+    package static func read(_ bytes: UnsafeRawBufferPointer) -> HandshakeStep<HandshakeResponse> {
         switch Envelope.find(magic, bytes) {
         case .needMore: return .needMore
         case .malformed: return .malformed
         case .complete(let contents, let consumed):
             var reader = ByteReader(unsafe RawSpan(_unsafeBytes: contents))
-            guard let answer = try? HandshakeAnswer(&reader) else { return .malformed }
+            guard let answer = try? HandshakeResponse(&reader) else { return .malformed }
             return .complete(answer, consumed: consumed)
         }
     }
@@ -169,7 +169,7 @@ package enum HandshakeAnswer: Equatable, Sendable {
     private init(_ reader: inout ByteReader) throws(DecodingError) {
         switch try reader.readUInt8() {
         case 1:
-            let formats = Formats(rawValue: try reader.readUInt16())
+            let formats = FormatVersion(rawValue: try reader.readUInt16())
             let node = NodeID(try Envelope.readUUID(&reader))
             let clusterID = try Envelope.readUUID(&reader)
             self = .welcome(

@@ -56,8 +56,8 @@ package enum FrameFault: Equatable, Sendable {
     case payloadChecksum
     case empty
     case tooLarge(byteCount: Int, limit: Int)
-    case damagedCompression
-    case damagedMessage
+    case corruptCompression
+    case corruptMessage
     /// A request arrived on a connection that carries only responses.
     case unexpectedRequest
 }
@@ -106,7 +106,7 @@ package struct FrameReader: ~Copyable {
         guard Checksum.crc32c(payload) == payloadSum else { return .malformed(.payloadChecksum) }
         if uncompressed == 0 { return .frame(payload, consumed: end) }
         guard FrameCompression.decompress(payload, byteCount: uncompressed, &scratch) else {
-            return .malformed(.damagedCompression)
+            return .malformed(.corruptCompression)
         }
         return .frame(scratch.withUnsafeBytes { $0 }, consumed: end)
     }

@@ -70,7 +70,7 @@ package struct MessageHeader: Equatable, Sendable {
     ///
     /// Hot: once per message.
     package func begin(in writer: inout ByteWriter) {
-        var room: ReservedRoom = writer.room(for: MessageHeader.byteCount)
+        var room: ReservedBytes = writer.room(for: MessageHeader.byteCount)
         room.put(UInt32(0))
         room.put(UInt32(verbNumber) << 24 | UInt32(flags) << 16)
         room.put(id)

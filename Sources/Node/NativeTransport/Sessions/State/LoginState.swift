@@ -26,11 +26,11 @@ struct LoginState {
 
         /// Whether the credential still identifies the role of a login under the current rules.
         func isValid(for login: Login, _ authenticator: Authenticator?) -> Bool {
-            let role: String = login.actor.role
+            let role: String = login.principal.role
             return switch self {
             case .password: true
             case .provisionalPassword:
-                authenticator?.rules.roles[role]?.passwordHash == login.actor.rules.roles[role]?.passwordHash
+                authenticator?.rules.roles[role]?.passwordHash == login.principal.rules.roles[role]?.passwordHash
             case .certificate(let certificate): authenticator?.role(of: certificate) == role
             }
         }

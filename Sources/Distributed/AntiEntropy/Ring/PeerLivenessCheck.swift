@@ -1,0 +1,145 @@
+package import Cluster
+import DataModel
+import Environment
+import Primitives
+import Synchronization
+
+/// Asks peers whether a node is dead. A node that only this node cannot reach must not be removed or replaced.
+package final class PeerLivenessCheck: Sendable {
+    static let responseTimeout: Duration = .seconds(2)
+    private static let requiredSilentRounds: Int = 3
+    /// Peers may consider a node up for several seconds after it has died.
+    private static let silenceTimeoutSeconds: Int = 45
+
+    private let parts: RingOperations.Parts
+    private let isAlive: @Sendable (NodeID) -> Bool
+    private let sources: Mutex<[String: Set<NodeID>]> = Mutex([:])
+    private var host: Host { parts.host }
+    private var local: NodeID { parts.local }
+
+    init(_ parts: RingOperations.Parts, isAlive: @escaping @Sendable (NodeID) -> Bool) {
+        (self.parts, self.isAlive) = (parts, isAlive)
+    }
+
+    /// - Parameter bypassed: called with each node that a peer cannot reach.
+    func register(bypassed: @escaping @Sendable (NodeID) async -> Void) {
+        let liveness: Liveness = parts.liveness
+        parts.messenger.handle(.hears) { [weak self] message in
+            guard message.body.count >= 16, let id = UUID(message.body.span.bytes) else {
+                throw Refusal(code: RingMessages.malformedCode, reason: "no id of a node")
+            }
+            if message.body.count > 16 {
+                let keyspace: String = String(decoding: message.body[16...], as: UTF8.self)
+                let wasLive: Bool = self?.liveSources(of: keyspace).contains(NodeID(id)) ?? false
+                return [wasLive ? 1 : 0]
+            }
+            // A node asks only about those that it cannot reach, and so cannot stream from.
+            await bypassed(NodeID(id))
+            return [liveness.isAlive(NodeID(id)) ? 1 : 0]
+        }
+    }
+
+    /// Whether any other member sees a node as up. A member that does not respond, or lacks the verb, does not count.
+    package func isSeenAlive(_ node: NodeID) async -> Bool { await isSeenAlive(node, sinceAltering: "") }
+
+    /// - Parameter keyspace: if not empty, asks for its `liveSources` instead of current liveness. A member that is up
+    ///   and does not respond may be the only witness, so it counts.
+    private func isSeenAlive(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
+        let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
+            .filter { $0 != node && $0 != local }
+        let hearing: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
+            [parts, isAlive] other in
+            do throws(MessageFailure) {
+                let answer: [UInt8] = try await parts.messenger.request(
+                    .hears, node.uuid.bytes + Array(keyspace.utf8), to: other, timeout: PeerLivenessCheck.responseTimeout)
+                return answer == [1]
+            } catch { return !keyspace.isEmpty && isAlive(other) }
+        }.confirmedTargets()
+        return !hearing.isEmpty
+    }
+
+    /// Throws if a peer sees, or has seen since the ALTER, a live node in a datacenter that a replication change would
+    /// skip.
+    ///
+    /// This node may have missed the ALTER, but the voters that decided it overlap with those that begin the change.
+    func confirmDeadDatacenters(of plan: ChangePlan) async throws {
+        let skipped: [NodeID] = Set(plan.groups.flatMap(\.moves).flatMap(plan.excused)).subtracting(plan.lost).sorted()
+        guard let keyspace = plan.change.target?.keyspace, !skipped.isEmpty else { return }
+        let name: StaticString = "who hears a datacenter"
+        let heard: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
+            await self.isSeenAlive($0)
+        }.confirmedTargets()
+        if let node = heard.first { throw RingFailure.isSeenAlive(node) }
+        guard parts.log.current?.formats ?? .first >= .absentNodes else { return }
+        let live: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
+            await self.isSeenAlive($0, sinceAltering: keyspace)
+        }.confirmedTargets()
+        if live.isEmpty { return }
+        sources.withLock { $0[keyspace, default: []].formUnion(live) }
+        throw RingFailure.noBarrier(live)
+    }
+
+    /// Waits until no peer sees the node to be replaced as up. It may have come back while this node waited.
+    func waitUntilSeenDown(_ node: NodeID) async throws {
+        var unheardCount: Int = 0
+        for _ in 0..<PeerLivenessCheck.silenceTimeoutSeconds {
+            unheardCount = await isSeenAlive(node) ? 0 : unheardCount + 1
+            // One response may be lost, but hardly all of several rounds.
+            if unheardCount == PeerLivenessCheck.requiredSilentRounds { return }
+            try await host.time.sleep(for: .seconds(1))
+        }
+        throw RingFailure.isAlive(node)
+    }
+
+    func responding(among nodes: [NodeID]) async -> [NodeID] {
+        await RequestFanOut("who is there", to: nodes, of: host) { [parts] node in
+            do {
+                _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
+                return true
+            } catch MessageFailure.refused {
+                // Gossip rejects non-members, but the rejection proves that the node is up.
+                return true
+            }
+        }.confirmedTargets()
+    }
+
+    // MARK: Datacenters that are being removed
+
+    /// Returns the members of removed datacenters that may have been up since a keyspace's replication was altered.
+    /// They do not count as dead, even if they are down when the change starts.
+    func liveSources(of keyspace: String) -> Set<NodeID> { sources.withLock { $0[keyspace] ?? [] } }
+
+    /// Assumes that all members were up. Used at startup, because the process cannot know what happened before it.
+    func assumeLiveSources(in metadata: ClusterMetadata) {
+        let members: Set<NodeID> = Set(metadata.members.map(\.id))
+        sources.withLock { $0 = metadata.formerReplications.mapValues { _ in members } }
+    }
+
+    func forgetLiveSources() { sources.withLock { $0 = [:] } }
+
+    /// Runs until it is canceled.
+    func watchSources(every interval: Duration) async {
+        while !Task.isCancelled, let metadata = parts.log.current {
+            await noteLiveSources(in: metadata)
+            do { try await host.time.sleep(for: interval) } catch { return }
+        }
+    }
+
+    func noteLiveSources(in metadata: ClusterMetadata) async {
+        sources.withLock { known in known = known.filter { metadata.formerReplications[$0.key] != nil } }
+        // This includes a replication that waits for an earlier change of its keyspace.
+        for keyspace in metadata.formerReplications.keys.sorted().compactMap({ metadata.schema.keyspace($0) }) {
+            let target: KeyspaceReplication = KeyspaceReplication(
+                keyspace: keyspace.name, options: keyspace.replication)
+            let change: RingChange = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let strategy: ReplicationStrategy? = Topology(metadata, local: local).targetStrategy(of: change)
+            let known: Set<NodeID> = liveSources(of: keyspace.name)
+            let unknown: [NodeID] = metadata.members.filter { strategy?.factor(in: $0.datacenter) == 0 }.map(\.id)
+                .filter { $0 != local && isAlive($0) && !known.contains($0) }
+            // Gossip would also vouch for a node that has just died.
+            let found: [NodeID] = unknown.isEmpty ? [] : await responding(among: unknown)
+            if Task.isCancelled { return }
+            sources.withLock { $0[keyspace.name, default: []].formUnion(found) }
+        }
+    }
+}

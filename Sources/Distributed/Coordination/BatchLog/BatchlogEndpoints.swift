@@ -1,0 +1,35 @@
+package import Cluster
+
+/// Chooses the nodes whose batchlog stores a batch while it is being written.
+package enum BatchlogEndpoints {
+    /// The number of batchlog endpoints, if enough nodes are available.
+    package static let count = 2
+
+    /// Returns the nodes in order of preference: those on other racks first, round-robin across racks, then those on
+    /// the local rack. The racks, and the nodes within a rack, are shuffled.
+    ///
+    /// - Parameter nodes: the live nodes of the local datacenter, excluding this node.
+    package static func ordered(
+        _ nodes: [(id: NodeID, rack: String)], localRack: String, _ random: inout some RandomNumberGenerator
+    ) -> [NodeID] {
+        var racks: [[NodeID]] = []
+        var places: [String: Int] = [:]
+        var near: [NodeID] = []
+        for node in nodes.shuffled(using: &random) {
+            if node.rack == localRack {
+                near.append(node.id)
+            } else if let place = places[node.rack] {
+                racks[place].append(node.id)
+            } else {
+                places[node.rack] = racks.count
+                racks.append([node.id])
+            }
+        }
+        var ordered: [NodeID] = []
+        let deepest: Int = racks.map(\.count).max() ?? 0
+        for depth in 0..<deepest {
+            for rack in racks where depth < rack.count { ordered.append(rack[depth]) }
+        }
+        return ordered + near
+    }
+}

@@ -1,0 +1,124 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Collects the replicas' responses to an index search, until the consistency level is met or can no longer be met.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchecked Sendable {
+    private let rule: ConsistencyRequirement
+    private let plan: ReplicaPlan
+    private var spare: [Int]
+    /// Whether a replica's further matches all sort after those it returned. This is not true of nearest neighbors.
+    private let isInOrder: Bool
+    private var answers: [IndexResponse] = []
+    private(set) var responded: UInt64 = 0
+    private(set) var failures: [NodeID: ReplicaFailure] = [:]
+    private(set) var isStale = false
+    /// Replicas that are still building the index.
+    private(set) var unready: [Int] = []
+    /// The unready replicas for which a spare was queried instead.
+    private var replaced: [Int] = []
+    /// Replicas that were queried and have neither responded nor failed.
+    private var awaited: UInt64 = 0
+    var sendRequest: (Int) -> Void = { _ in }
+
+    init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, spare: [Int], isInOrder: Bool) {
+        self.rule = rule
+        self.plan = plan
+        self.spare = spare
+        self.isInOrder = isInOrder
+    }
+
+    func query(_ position: Int) {
+        awaited |= 1 << UInt64(position)
+        sendRequest(position)
+    }
+
+    /// Speculative retry: queries all spare replicas, because a response is overdue.
+    func speculate() {
+        while end == nil, !spare.isEmpty { query(spare.removeFirst()) }
+    }
+
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        do throws(DecodingError) {
+            answer(Int(truncatingIfNeeded: tag), try IndexSearchRequest.readResponse(body))
+        } catch {
+            fail(Int(truncatingIfNeeded: tag), .unknown)
+        }
+    }
+
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
+        let position = Int(truncatingIfNeeded: tag)
+        switch failure {
+        case .timedOut: finish(.timedOut)
+        case .refused(_, TransportFailure.stalePlacement, _):
+            isStale = true
+            finish(.failed)
+        case .refused(_, let code, _): fail(position, ReplicaFailure(rawValue: code) ?? .unknown)
+        default: fail(position, .nodeDown)
+        }
+    }
+
+    func answer(_ position: Int, _ answer: IndexResponse) {
+        guard end == nil else { return }
+        awaited &= ~(1 << UInt64(position))
+        if answer == .notReady {
+            unready.append(position)
+            // A replica that has the index finds the same rows sooner. At EACH_QUORUM, spares are not interchangeable.
+            if !spare.isEmpty, rule.others.isEmpty {
+                replaced.append(position)
+                return query(spare.removeFirst())
+            }
+        }
+        count(position, answer)
+    }
+
+    private func count(_ position: Int, _ answer: IndexResponse) {
+        answers.append(answer)
+        responded |= 1 << UInt64(position)
+        if rule.isMet(by: responded) { finish(.met) }
+    }
+
+    func fail(_ position: Int, _ reason: ReplicaFailure) {
+        guard end == nil else { return }
+        failures[plan.set.node(at: position)] = reason
+        awaited &= ~(1 << UInt64(position))
+        if rule.isMet(by: responded | awaited) { return }
+        while let next = rule.takeSpare(from: &spare, expected: responded | awaited) {
+            query(next)
+            if end != nil || rule.isMet(by: responded | awaited) { return }
+        }
+        // A replica without the index is better than none: the query then scans the table.
+        guard let position = replaced.popLast() else { return finish(.failed) }
+        count(position, .notReady)
+    }
+
+    /// The union of all matches, up to the point that every replica has searched.
+    var answer: IndexResponse {
+        var found: [(bytes: [UInt8], place: IndexedRowKey)] = []
+        var end: [UInt8]?
+        var isAll = true
+        var horizon: Float = .infinity
+        if case .ranked? = answers.first { return IndexResponse(joining: answers) }
+        for answer in answers {
+            guard case .places(let places, let isComplete, let reach) = answer else { return .tooMany }
+            found += places.map { ($0.bytes, $0) }
+            isAll = isAll && isComplete
+            horizon = min(horizon, reach)
+            if isInOrder, !isComplete, let last = places.last?.bytes, end.map({ ByteOrder.precedes(last, $0) }) ?? true
+            {
+                end = last
+            }
+        }
+        found.sort { ByteOrder.precedes($0.bytes, $1.bytes) }
+        var places: [IndexedRowKey] = []
+        for (bytes, place) in found where place != places.last {
+            if let end, ByteOrder.precedes(end, bytes) { break }
+            places.append(place)
+        }
+        return .places(places, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
+    }
+}

@@ -1,0 +1,80 @@
+import Cluster
+import Environment
+
+/// Collects the participants' responses to one Paxos message, until the outcome is known or the timeout expires.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, @unchecked Sendable {
+    private(set) var round: Round
+    private let loop: any Loop
+    private var timer: (any LoopTimer)?
+    private var refusalTimer: (any LoopTimer)?
+    private var isEnded = false
+    private var isRejectionTimerStarted = false
+    private var waiting: UnsafeContinuation<Void, Never>?
+
+    /// How long to wait for further responses after a rejection, which makes the round likely to fail.
+    private static var rejectionTimeout: Duration { .milliseconds(50) }
+
+    init(_ round: Round, on loop: any Loop) {
+        self.round = round
+        self.loop = loop
+    }
+
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        if isEnded { return }
+        round.replied(Int(truncatingIfNeeded: tag), body)
+        checkProgress()
+    }
+
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
+        switch failure {
+        // The message has the same timeout as the round, whose timer handles it.
+        case .timedOut: break
+        case .refused(_, let code, _):
+            update { $0.failed(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown) }
+        default: update { $0.failed(Int(truncatingIfNeeded: tag), node, .nodeDown) }
+        }
+    }
+
+    func update(_ body: (inout Round) -> Void) {
+        if isEnded { return }
+        body(&round)
+        checkProgress()
+    }
+
+    private func checkProgress() {
+        if round.isOver { return end() }
+        guard round.hasRefusal, !isRejectionTimerStarted, waiting != nil else { return }
+        startRejectionTimer()
+    }
+
+    private func startRejectionTimer() {
+        isRejectionTimerStarted = true
+        refusalTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
+    }
+
+    private func end() {
+        if isEnded { return }
+        isEnded = true
+        timer?.cancel()
+        refusalTimer?.cancel()
+        timer = nil
+        refusalTimer = nil
+        waiting?.resume()
+        waiting = nil
+    }
+
+    /// Waits until the round finishes or times out, and returns it.
+    func wait(atMost limit: Duration) async -> Round {
+        if !isEnded, !round.isOver {
+            await withUnsafeContinuation { continuation in
+                waiting = continuation
+                timer = loop.schedule(after: limit) { [self] in end() }
+                checkProgress()
+            }
+        }
+        isEnded = true
+        return round
+    }
+}

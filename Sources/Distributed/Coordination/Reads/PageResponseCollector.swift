@@ -1,0 +1,92 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// The outcome of reading one page from several replicas.
+enum PageOutcome: Sendable {
+    case met
+    /// So many replicas have failed that the consistency level cannot be met.
+    case failed
+    case timedOut
+}
+
+/// Collects the replicas' responses for one page of a read, until the consistency level is met or can no longer be met.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchecked Sendable {
+    let rule: ConsistencyRequirement
+    private let plan: ReplicaPlan
+    /// Whether at least one response must contain data rather than a digest.
+    private let needsData: Bool
+    private(set) var pages: [Int: ReadPage] = [:]
+    private(set) var failures: [NodeID: ReplicaFailure] = [:]
+    private(set) var responded: UInt64 = 0
+    private(set) var asked: UInt64 = 0
+    private var failed: UInt64 = 0
+    /// Replicas that have not been queried, best first.
+    var spare: [Int] = []
+    private let time: any TimeSource
+    private var askedNanoseconds: [Int: UInt64] = [:]
+    /// The latency of each replica that has responded, in nanoseconds.
+    private(set) var durations: [(NodeID, UInt64)] = []
+    /// Whether a replica knows of a newer placement.
+    private(set) var isStale = false
+    /// Called when a replica fails while the outcome is still open, so that a spare can be queried.
+    var replicaFailed: () -> Void = {}
+
+    init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, needsData: Bool, _ time: any TimeSource) {
+        self.time = time
+        self.rule = rule
+        self.plan = plan
+        self.needsData = needsData
+    }
+
+    /// Replicas that have responded or still may.
+    var possible: UInt64 { asked & ~failed }
+    var hasData: Bool { pages.values.contains { !$0.isDigest } }
+
+    func markQueried(_ position: Int, at now: UInt64) {
+        asked |= 1 << UInt64(position)
+        askedNanoseconds[position] = now
+    }
+
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        if let asked = askedNanoseconds[Int(truncatingIfNeeded: tag)] {
+            durations.append((node, time.monotonicNanoseconds &- asked))
+        }
+        do throws(DecodingError) {
+            receive(Int(truncatingIfNeeded: tag), try ReadPage(decoding: body))
+        } catch {
+            fail(Int(truncatingIfNeeded: tag), .unknown)
+        }
+    }
+
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
+        switch failure {
+        case .timedOut: finish(.timedOut)
+        case .refused(_, TransportFailure.stalePlacement, _):
+            isStale = true
+            fail(Int(truncatingIfNeeded: tag), .unknown)
+        case .refused(_, let code, _): fail(Int(truncatingIfNeeded: tag), ReplicaFailure(rawValue: code) ?? .unknown)
+        default: fail(Int(truncatingIfNeeded: tag), .nodeDown)
+        }
+    }
+
+    func receive(_ position: Int, _ page: ReadPage) {
+        guard end == nil else { return }
+        // Never replace a replica's data with its digest.
+        if let known = pages[position], !known.isDigest { return }
+        pages[position] = page
+        responded |= 1 << UInt64(position)
+        if rule.isMet(by: responded), !needsData || hasData { finish(.met) }
+    }
+
+    func fail(_ position: Int, _ reason: ReplicaFailure) {
+        guard end == nil else { return }
+        failures[plan.set.node(at: position)] = reason
+        failed |= 1 << UInt64(position)
+        replicaFailed()
+        if end == nil, !rule.isMet(by: possible) || possible == responded && needsData && !hasData { finish(.failed) }
+    }
+}

@@ -1,0 +1,50 @@
+package import CQL
+package import DataModel
+
+/// The permissions that backups and restores require, through CQL and through the admin port.
+///
+/// A nil scope stands for a whole destination, which may hold any keyspace.
+package struct BackupAuthorizer: Sendable {
+    private let actor: Principal?
+
+    /// - Parameter actor: nil if authentication is disabled.
+    package init(_ actor: Principal?) {
+        self.actor = actor
+    }
+
+    package func require(_ permission: Permission, on scope: BackupStatement.Scope?) throws(CQLError) {
+        guard let actor else { return }
+        guard scope != .cluster || actor.isSuperuser else {
+            throw .unauthorized(message: "Only superusers can back up or restore the cluster, which includes its roles")
+        }
+        try actor.require(permission, on: Self.resource(scope))
+    }
+
+    /// Returns whether the role may list the jobs and schedules of a scope.
+    package func mayList(_ scope: BackupStatement.Scope?) -> Bool {
+        actor?.permissions(on: Self.resource(scope)).isDisjoint(with: [.backup, .restore]) != true
+    }
+
+    package func requireReadingDestinations() throws(CQLError) {
+        if !mayList(nil) { try require(.backup, on: nil) }
+    }
+
+    func requireRestore(
+        of source: BackupStatement.Scope, as target: BackupStatement.Scope, overwrites: Bool
+    ) throws(CQLError) {
+        try require(.restore, on: source)
+        try require(.restore, on: target)
+        try actor?.require(.create, on: Self.resource(target).parent ?? .allKeyspaces)
+        if overwrites { try require(.drop, on: target) }
+        if source == target { return }
+        // Other grants apply under the new name, so this discloses the rows just as copying them would.
+        try require(.select, on: source)
+        try require(.unmask, on: source)
+    }
+
+    private static func resource(_ scope: BackupStatement.Scope?) -> AccessResource {
+        guard let keyspace = scope?.keyspace else { return .allKeyspaces }
+        if case .table(let table)? = scope { return .table(keyspace: keyspace, name: table.name) }
+        return .keyspace(keyspace)
+    }
+}

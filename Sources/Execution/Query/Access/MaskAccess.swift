@@ -1,0 +1,86 @@
+import CQL
+import DataModel
+
+/// How much a client may see of masked columns.
+package enum MaskAccess: Sendable {
+    /// Unmasked values. The role has UNMASK, or authentication is disabled.
+    case clear
+    /// Masked values, but conditions may use the unmasked ones. The role has SELECT_MASKED.
+    case filtering
+    /// Masked values only.
+    case masked
+}
+
+extension RequestContext {
+    func maskAccess(on table: CompiledTable) -> MaskAccess {
+        guard table.hasMasks, let actor = login?.principal else { return .clear }
+        let permissions: PermissionSet = actor.permissions(on: table.accessResource)
+        return permissions.contains(.unmask) ? .clear : permissions.contains(.selectMasked) ? .filtering : .masked
+    }
+
+    /// Returns the variant of a SELECT that masks what the client may not see.
+    ///
+    /// - Throws: `unauthorized` if its restrictions would reveal masked values.
+    func visible(_ plan: SelectPlan) throws(CQLError) -> SelectPlan {
+        let rights: MaskAccess = maskAccess(on: plan.table)
+        if rights == .clear { return plan }
+        try check(plan.restrictedMasks, of: plan.table, rights)
+        return plan.masked ?? plan
+    }
+
+    /// Returns conditional writes whose result masks what the client may not see.
+    ///
+    /// - Throws: `unauthorized` if the outcome of a condition would reveal a masked value.
+    func visible(_ work: PartitionWork) throws(CQLError) -> PartitionWork {
+        let rights: MaskAccess = maskAccess(on: work.table)
+        if rights == .clear { return work }
+        let compared: [CompiledColumn] = work.steps.flatMap { step -> [CompiledColumn] in
+            guard case .columns(let conditions) = step.plan.condition else { return [] }
+            return conditions.map(\.column)
+        }
+        let masked: [CompiledColumn] = work.table.columns.filter { column in
+            column.mask != nil && compared.contains { $0 === column }
+        }
+        try check(masked, of: work.table, rights)
+        var shown: PartitionWork = work
+        shown.showsMasks = true
+        return shown
+    }
+
+    func check(
+        _ columns: [CompiledColumn], of table: CompiledTable, _ rights: MaskAccess
+    ) throws(CQLError) {
+        guard rights == .masked, !columns.isEmpty else { return }
+        throw .unauthorized(
+            message:
+                "User \(login?.principal.role ?? "anonymous") has no UNMASK nor SELECT_MASKED permission on table "
+                + "\(table.keyspace).\(table.name), cannot query masked columns "
+                + "[\(columns.map(\.name).joined(separator: ", "))]")
+    }
+}
+
+extension Restrictions {
+    /// Returns the restricted columns in table order, without duplicates.
+    func columns(of table: CompiledTable) -> [CompiledColumn] {
+        var restricted: [CompiledColumn] = filters.map(\.column)
+        if namesPartitions || hasTokenRange { restricted += table.partitionKey }
+        restricted += table.clustering.prefix(valuedClusteringCount)
+        if let range = clusteringRange {
+            let count: Int = max(range.lower?.values.count ?? 0, range.upper?.values.count ?? 0)
+            restricted += table.clustering.dropFirst(range.position).prefix(count)
+        }
+        return table.columns.filter { column in restricted.contains { $0 === column } }
+    }
+}
+
+extension CompiledSelector {
+    /// This selector with column masks applied.
+    var masked: CompiledSelector {
+        switch self {
+        case .column(let column): column.mask.map { .call($0, [self]) } ?? self
+        case .cellTimes(let times): .cellTimes(times.masked)
+        case .call(let function, let arguments): .call(function, arguments.map(\.masked))
+        case .term, .aggregate: self
+        }
+    }
+}

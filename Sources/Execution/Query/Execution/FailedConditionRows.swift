@@ -1,0 +1,104 @@
+import CQL
+import Coordination
+import DataModel
+import Primitives
+
+/// The current values that a failed lightweight transaction returns: the columns that its conditions name, from the
+/// rows that they test.
+struct FailedConditionRows {
+    /// The condition columns in order, regular before static. All columns if a condition tests a row's existence.
+    let columns: [CompiledColumn]
+    private let work: PartitionWork
+    private let found: StoredPartition
+    /// The static columns that are read: all if the request writes one, otherwise those of the conditions.
+    private let statics: [CompiledColumn]
+    private let showsRegulars: Bool
+
+    init(_ work: PartitionWork, _ found: StoredPartition, isBatch: Bool) {
+        self.work = work
+        self.found = found
+        var named: [CompiledColumn] = []
+        var asksExistence = false
+        for step in work.steps {
+            switch step.plan.condition {
+            case .none: break
+            case .exists, .notExists: asksExistence = true
+            case .columns(let conditions):
+                let all: [CompiledColumn] = conditions.map(\.column)
+                for column in all.filter({ $0.kind != .static }) + all.filter({ $0.kind == .static })
+                where !named.contains(where: { $0 === column }) {
+                    named.append(column)
+                }
+            }
+        }
+        let keys: [CompiledColumn] = isBatch ? work.table.partitionKey + work.table.clustering : []
+        self.columns = asksExistence ? work.table.columns : keys + named
+        let writesStatics: Bool = work.steps.contains { !$0.plan.staticChanges.isEmpty }
+        self.statics = writesStatics ? work.table.statics : named.filter { $0.kind == .static }
+        self.showsRegulars =
+            !asksExistence
+            || work.steps.contains { $0.plan.namesRows || $0.plan.restrictions.restrictsClustering }
+    }
+
+    /// Returns the values of `columns` for each row that exists.
+    func rows() throws -> [[[UInt8]?]] {
+        var places: [[UInt8]] = []
+        var now: Int64 = 0
+        for step in work.steps where step.plan.condition.isPresent {
+            now = step.times.nowSeconds
+            places += try step.conditionRowKeys().compactMap { $0 }
+        }
+        let hasPlaces: Bool = !places.isEmpty
+        if !hasPlaces { places = Array(found.rows.keys) }
+        places.sort { ByteOrder.precedes($0, $1) }
+        var rows: [[[UInt8]?]] = []
+        var last: [UInt8]?
+        for place in places where place != last {
+            last = place
+            let position: CurrentPosition = try found.position(place, work, now: now)
+            guard position.regulars.isLive else { continue }
+            rows.append(try values(position))
+            // If only static columns are tested, return just the first row.
+            if !hasPlaces { break }
+        }
+        if rows.isEmpty, !statics.isEmpty {
+            let position: CurrentPosition = try found.position(nil, work, now: now)
+            if position.statics.isLive { rows.append(try values(position)) }
+        }
+        return rows
+    }
+
+    private func values(_ position: CurrentPosition) throws -> [[UInt8]?] {
+        var values: [[UInt8]?] = []
+        for column in columns {
+            let isHidden: Bool =
+                column.kind == .static ? !statics.contains { $0 === column } : column.kind == .regular && !showsRegulars
+            let value: [UInt8]? = isHidden ? nil : try position.array(column)
+            values.append(work.showsMasks ? try column.masked(value, work.steps[0].bindings) : value)
+        }
+        return values
+    }
+}
+
+extension StoredPartition {
+    /// Returns a position on a row, or on the static row if `clustering` is nil.
+    func position(_ clustering: [UInt8]?, _ work: PartitionWork, now: Int64) throws -> CurrentPosition {
+        let position = CurrentPosition(work.table)
+        try position.keep(
+            key: work.key, staticRow: staticRow, clustering: clustering,
+            row: clustering.flatMap { rows[$0] } ?? [], now: now)
+        return position
+    }
+}
+
+extension ModificationExecution {
+    /// Returns the clustering keys of the rows that the conditions test, with nil for the static row.
+    func conditionRowKeys() throws(CQLError) -> [[UInt8]?] {
+        let row: [UInt8]? = plan.namesRows ? try clusteringKeys().first : nil
+        guard case .columns(let conditions) = plan.condition else { return [row] }
+        var places: [[UInt8]?] = []
+        if conditions.contains(where: { $0.column.kind != .static }) { places.append(row) }
+        if conditions.contains(where: { $0.column.kind == .static }) { places.append(nil) }
+        return places
+    }
+}

@@ -1,0 +1,264 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Reads a page of a SELECT through an index. It looks up row keys and then reads those rows normally, because index
+/// entries may be stale.
+///
+///     search ─▶ row keys in token order ─▶ partition reads ─▶ SelectRun applies all restrictions
+///        └────▶ too many matches: the rest is scanned
+///
+/// `Sendable` is unchecked because it is confined to its event loop.
+final class IndexedRead: @unchecked Sendable {
+    /// The minimum and maximum number of rows per index search.
+    private static var matchLimits: ClosedRange<Int> { internalLimit(100, small: 2)...internalLimit(10_000, small: 3) }
+
+    private let reader: ShardReader
+    private let read: SelectRead
+    private let plan: SelectPlan
+    private let context: RequestContext
+    private let choice: IndexChoice
+    private let namesPartitions: Bool
+    /// Whether a search of joined ranges has failed, so that the rest are searched separately.
+    private var hasFailed: Bool = false
+
+    init(
+        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choice: IndexChoice,
+        _ context: RequestContext
+    ) {
+        self.reader = reader
+        self.read = read
+        self.plan = plan
+        self.context = context
+        self.choice = choice
+        self.namesPartitions = choice.use.index.target.namesPartitions
+    }
+
+    func run() async throws {
+        if choice.findsNothing {
+            read.isComplete = true
+            return
+        }
+        for command in read.commands {
+            if let parts = try reader.proxy.placedParts([command], plan, context.consistency) {
+                if try await readMatches(try reader.proxy.joined(parts, of: plan.table, context.consistency)) { return }
+            } else if try await readMatches(command, nil) {
+                return
+            }
+        }
+        read.isComplete = true
+    }
+
+    /// Reads the matches in token ranges, searching as many ranges concurrently as are expected to fill the page.
+    /// Returns true if no more rows are needed.
+    private func readMatches(_ parts: [PlacedRead]) async throws -> Bool {
+        var window = ReadWindow(isOpen: !read.run.endsByCount)
+        var left: ArraySlice<PlacedRead> = parts[...]
+        while let first = left.first {
+            let some: ArraySlice<PlacedRead> = left.prefix(window.count)
+            if some.count == 1 ? try await readMatches(first) : try await readConcurrently(some) {
+                return true
+            }
+            left = left.dropFirst(some.count)
+            window.note(parts: some.count, rows: read.run.rowCount, missing: read.run.missingRowCount)
+        }
+        return false
+    }
+
+    /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.
+    private func readConcurrently(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
+        let limit: Int = matchLimit(read.run.wantedRowCount / parts.count)
+        let searches: [LoopWork<IndexResponse, any Error>] = parts.map { part in
+            let search: IndexCommand = choice.command(part.command.partitions, placeLimit: limit)
+            return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
+                try await searchIndex(search, in: part)
+            }
+        }
+        var found: [ReadCommand] = []
+        for (part, search) in zip(parts, searches) {
+            var failure: (any Error)?
+            do {
+                if case .places(let places, true, _) = try await search.value() {
+                    context.trace?.add("The index matched \(places.count) rows")
+                    found += part.command.rows(at: places, namesPartitions: namesPartitions)
+                    continue
+                }
+            } catch { failure = error }
+            // The page may fill before this range, in which case the range's failure must not fail it.
+            if try await readRows(found, isComplete: true) { return true }
+            found = []
+            if let failure, !(failure is PlacementMoved) { throw failure }
+            if try await readMatches(part) { return true }
+        }
+        return try await readRows(found, isComplete: true)
+    }
+
+    private func searchIndex(_ search: IndexCommand, in part: PlacedRead?) async throws -> IndexResponse {
+        let work: @Sendable () async throws -> IndexResponse = { [self] in
+            try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context)
+        }
+        guard part?.separate.isEmpty == false else { return try await work() }
+        do { return try await reader.proxy.attemptJoined(read.deadline, work) } catch {
+            hasFailed = true
+            throw error
+        }
+    }
+
+    private func readMatches(_ part: PlacedRead) async throws -> Bool {
+        if hasFailed, !part.separate.isEmpty { return try await readMatches(Array(part.separate)) }
+        return try await readMatches(part.command, part)
+    }
+
+    private func matchLimit(_ wanted: Int) -> Int {
+        min(max(wanted, IndexedRead.matchLimits.lowerBound), IndexedRead.matchLimits.upperBound)
+    }
+
+    /// Reads matched rows. Returns true if no more rows are needed.
+    ///
+    /// - Parameter isComplete: false if the last partition may have more matches.
+    private func readRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
+        if !commands.isEmpty {
+            try await reader.read(commands, endsInside: !isComplete, read, plan, context)
+            if read.run.isPageFull || read.run.isDone { return true }
+        }
+        if isComplete { try read.run.leavePartition() }
+        return false
+    }
+
+    /// Reads the matches for one command. Returns true if no more rows are needed.
+    ///
+    /// - Parameters:
+    ///   - part: nil to search this node's shards.
+    ///   - taken: the last match that has already been read.
+    private func readMatches(_ command: ReadCommand, _ part: PlacedRead?, after taken: IndexedRowKey? = nil) async throws -> Bool
+    {
+        let start: IndexedRowKey? = namesPartitions ? nil : command.indexStartKey
+        var after: IndexedRowKey? = taken
+        while true {
+            let limit: Int = matchLimit(read.run.wantedRowCount)
+            let search: IndexCommand = choice.command(command.partitions, after: after ?? start, placeLimit: limit)
+            let answer: IndexResponse
+            do {
+                answer = try await searchIndex(search, in: part)
+            } catch is PlacementMoved {
+                if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
+                return try await scan(command, after: after)
+            }
+            guard case .places(let places, let isComplete, _) = answer else {
+                context.trace?.add("The index matched too many rows: scanning the table")
+                return try await scan(command, after: after)
+            }
+            context.trace?.add("The index matched \(places.count) rows\(isComplete ? "" : " and more")")
+            let commands: [ReadCommand] = command.rows(at: places, namesPartitions: namesPartitions)
+            let isLast: Bool = isComplete || places.last.map { command.ends(before: $0) } ?? false
+            if try await readRows(commands, isComplete: isLast) { return true }
+            if isLast { return false }
+            after = places.last
+        }
+    }
+
+    /// Continues with the individual ranges of a joined read.
+    private func readMatches(_ parts: ArraySlice<PlacedRead>, after place: IndexedRowKey?) async throws -> Bool {
+        guard let place else { return try await readMatches(Array(parts)) }
+        let rest: ArraySlice<PlacedRead> = parts.drop { $0.command.partitions.end <= .before(place.token, place.key) }
+        if let first = rest.first, try await readMatches(first.command, first, after: place) { return true }
+        return try await readMatches(Array(rest.dropFirst()))
+    }
+
+    /// Scans the rest of a range without the index.
+    private func scan(_ command: ReadCommand, after place: IndexedRowKey?) async throws -> Bool {
+        var rest: ReadCommand = command
+        if let place {
+            let row: [UInt8]? = namesPartitions || place.clustering.isEmpty ? nil : place.clustering
+            rest = command.after(ReadMark(token: place.token, key: place.key, clustering: row))
+        }
+        if case .range(let start, let end) = rest.partitions, start >= end { return false }
+        try await reader.read([rest], endsInside: false, read, plan, context)
+        return read.run.isPageFull || read.run.isDone
+    }
+}
+
+extension ReadCommand {
+    /// An index position just before the first requested row, if the read starts inside a partition.
+    var indexStartKey: IndexedRowKey? {
+        let first: PartitionPosition
+        switch partitions {
+        case .one(let token, let key): first = .before(token, key)
+        case .range(let start, _): first = start
+        }
+        guard let key = first.key, !first.isAfter else { return nil }
+        let wanted: [ClusteringSlice] = key.withUnsafeBytes { self.slices(of: first.token, $0) }
+        guard let start = wanted.first?.start, start.count > 1 else { return nil }
+        return IndexedRowKey(token: first.token, key: key, clustering: Array(start.dropLast()))
+    }
+
+    /// Returns whether this is a single-partition read whose slices all end at or before `place`.
+    func ends(before place: IndexedRowKey) -> Bool {
+        guard case .one = partitions, let end = slices.last?.end else { return false }
+        return !ByteOrder.precedes(place.clustering, end)
+    }
+
+    /// Returns one read per matched partition, in order, restricted to the matched rows.
+    func rows(at places: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
+        var commands: [ReadCommand] = []
+        var first = 0
+        while first < places.count {
+            let place: IndexedRowKey = places[first]
+            var end: Int = first + 1
+            while end < places.count, places[end].key == place.key { end += 1 }
+            var slices: [ClusteringSlice] = place.key.withUnsafeBytes { self.slices(of: place.token, $0) }
+            if !namesPartitions, !place.clustering.isEmpty {
+                let wanted: [IndexedRowKey] = places[first..<end].filter { ReadCommand.isRow($0.clustering, in: slices) }
+                slices = wanted.map { .row($0.clustering) }
+            }
+            first = end
+            if slices.isEmpty, !self.slices.isEmpty { continue }
+            commands.append(
+                ReadCommand(partitions: .one(token: place.token, key: place.key), slices: slices, columns: columns))
+        }
+        return commands
+    }
+
+    /// Returns whether one of the ascending slices contains a row. Uses binary search, as IN can produce thousands.
+    private static func isRow(_ clustering: [UInt8], in slices: [ClusteringSlice]) -> Bool {
+        var (low, high): (Int, Int) = (0, slices.count)
+        while low < high {
+            let middle: Int = (low + high) / 2
+            if ByteOrder.precedes(clustering, slices[middle].end) { high = middle } else { low = middle + 1 }
+        }
+        return low < slices.count && !ByteOrder.precedes(clustering, slices[low].start)
+    }
+}
+
+extension ShardReader {
+    /// Executes a SELECT through an index. Returns false if no index is usable.
+    func readIndexed(
+        _ read: SelectRead, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
+    ) async throws -> Bool {
+        if let texts = read.run.bindings.texts {
+            let statistics: [TextStatistics] = try await proxy.statistics(
+                of: texts.scorers.map { ($0.index, $0.query.terms) }, plan.table, read, context)
+            for (scorer, own) in zip(texts.scorers, statistics) { scorer.use(own) }
+            if let scorer = texts.ranking {
+                try await readRanked(read, scorer, plan, bindings, context)
+                return true
+            }
+        }
+        if let nearest = plan.nearest {
+            // Scanning the partition is just as fast.
+            if plan.restrictions.namesPartitions { return false }
+            try await VectorSearchRead(self, read, plan, nearest, bindings, context).run()
+            return true
+        }
+        guard plan.mayUseIndex(for: read), let first = read.commands.first?.partitions,
+            let choice = try await indexChoices(plan, bindings, first).first
+        else { return false }
+        context.trace?.add("Searching index \(choice.use.index.definition.name)")
+        try await IndexedRead(self, read, plan, choice, context).run()
+        return true
+    }
+}

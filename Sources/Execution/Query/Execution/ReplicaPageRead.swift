@@ -1,0 +1,322 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Reads one page of a SELECT from the replicas of its partitions and ranges.
+///
+///     parts, in order ─▶ requested concurrently ─▶ pages, consumed in order ─▶ SelectRun
+///                                                    └─▶ further pages of a part, one at a time
+///
+/// `Sendable` is unchecked because it is confined to its event loop.
+final class ReplicaPageRead: @unchecked Sendable {
+    private let proxy: ReadProxy
+    private let read: SelectRead
+    private let run: SelectRun
+    private let table: CompiledTable
+    private let level: Consistency
+    private let trace: RequestTrace?
+    private let isReversed: Bool
+
+    init(_ proxy: ReadProxy, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
+        self.proxy = proxy
+        self.read = read
+        self.run = read.run
+        self.table = plan.table
+        self.level = context.consistency
+        self.trace = context.trace
+        self.isReversed = plan.isReversed
+        run.tombstones.leaveChecksToReplicas()
+    }
+
+    /// The outcome of reading a part.
+    private enum Progress {
+        case needsMore
+        /// No more rows are needed.
+        case satisfied
+        /// The placement has changed or a joined read has failed. The commands remain to be read.
+        case needsReplanning([ReadCommand])
+    }
+
+    /// A page and the limits with which it was read.
+    private struct SizedPage: Sendable {
+        let merged: MergedPage
+        let sizing: PageSizing
+    }
+
+    /// Where the first page of a part comes from.
+    private enum PageSource: Sendable {
+        case found(SizedPage)
+        case alone(LoopWork<SizedPage, any Error>)
+        case group(LoopWork<[PageSource], any Error>, index: Int)
+
+        func page() async throws -> SizedPage {
+            switch self {
+            case .found(let page): page
+            case .alone(let work): try await work.value()
+            case .group(let work, let index): try await work.value()[index].page()
+            }
+        }
+    }
+
+    /// Reads parts until none remain or the page is full.
+    func run(_ planned: [PlacedRead]) async throws {
+        var parts: [PlacedRead] = planned
+        var window: ReadWindow
+        if case .one = parts.first?.command.partitions {
+            window = ReadWindow(rows: run.missingRowCount)
+        } else {
+            trace?.add("Computing ranges to query: there are \(parts.count)")
+            window = ReadWindow(isOpen: !run.endsByCount)
+        }
+        var next = 0
+        while next < parts.count {
+            let count: Int = min(window.count, parts.count - next)
+            if parts.count > 1 { trace?.add("Reading \(count) of \(parts.count) ranges or partitions at once") }
+            switch try await consume(parts[next..<(next + count)]) {
+            case .needsMore: next += count
+            case .satisfied: return
+            case .needsReplanning(let unread):
+                trace?.add("The ring has changed, or a replica is failing: computing ranges to query again")
+                let endsInside: Bool = parts.last?.endsInside ?? false
+                parts = try proxy.placed(
+                    unread + parts[(next + count)...].map(\.command), of: table, level)
+                if endsInside, let last = parts.indices.last { parts[last].endsInside = true }
+                next = 0
+            }
+            if run.isPageFull, next < parts.count { return }
+            window.note(parts: count, rows: run.rowCount, missing: run.missingRowCount)
+        }
+        read.isComplete = true
+    }
+
+    /// Requests several parts concurrently and consumes them in order.
+    private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
+        let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
+        run.beginCommand()
+        let passed: Int = run.tombstones.pageCount
+        if parts.count == 1, let only = parts.first {
+            return try await consume(only) { try await self.firstPage(only, byteLimit, passed: passed) }
+        }
+        let wantedCount: Int = run.wantedRowCount
+        let sources: [PageSource] = start(parts, byteLimit, passed: passed)
+        for (offset, (part, source)) in zip(parts, sources).enumerated() {
+            let progress: Progress = try await consume(part) {
+                do {
+                    return try await source.page()
+                } catch let error as CQLError
+                    where TombstoneReport.isCause(of: error) && self.run.wantedRowCount < wantedCount
+                {
+                    // The tombstones may be beyond the rows that are still needed.
+                    return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
+                } catch let failure as CQLError where ReplicaPageRead.mayBeCongestion(failure) {
+                    // Wait for the other reads. Each reports its error when its part is consumed.
+                    for other in sources { _ = try? await other.page() }
+                    self.trace?.add("A concurrent read has failed: reading its partition or range alone")
+                    do {
+                        return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
+                    } catch let again as CQLError where ReplicaPageRead.mayBeCongestion(again) { throw failure }
+                }
+            }
+            switch progress {
+            case .needsMore: continue
+            case .satisfied: return .satisfied
+            case .needsReplanning(let unread): return .needsReplanning(unread + parts.dropFirst(offset + 1).map(\.command))
+            }
+        }
+        return .needsMore
+    }
+
+    private func start(_ parts: ArraySlice<PlacedRead>, _ byteLimit: Int, passed: Int) -> [PageSource] {
+        var grouped: [PageSource?] = Array(repeating: nil, count: parts.count)
+        let mayGroup: Bool = !level.isSerial && proxy.coordination.view.messages.formats >= .groupedReads
+        for group in mayGroup ? RowLookups.groups(of: parts, in: table) : [] {
+            let work: LoopWork<[PageSource], any Error> = LoopWork("read rows", on: proxy.loop, of: proxy.host) {
+                [self] in
+                let sizing: PageSizing = PageSizing(
+                    run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
+                let pages: [MergedPage?] = try await pages(of: group, byteLimit * group.members.count, passed: passed)
+                return zip(group.members, pages).map { member, page in
+                    guard let page else { return start(parts[member.index], byteLimit, passed: passed) }
+                    return .found(SizedPage(merged: page, sizing: sizing))
+                }
+            }
+            for (index, member) in group.members.enumerated() {
+                grouped[member.index - parts.startIndex] = .group(work, index: index)
+            }
+        }
+        return zip(parts, grouped).map { $1 ?? start($0, byteLimit, passed: passed) }
+    }
+
+    private func start(_ part: PlacedRead, _ byteLimit: Int, passed: Int) -> PageSource {
+        .alone(
+            LoopWork("read from replicas", on: proxy.loop, of: proxy.host) { [self] in
+                try await firstPage(part, byteLimit, passed: passed)
+            })
+    }
+
+    /// A nil element marks a partition that has to be read separately.
+    private func pages(of group: RowLookups, _ byteLimit: Int, passed: Int) async throws -> [MergedPage?] {
+        try read.cancellation?.check()
+        let commands: [ReadCommand] = group.members.map(\.command)
+        var request: PageRequest = table.pageRequest(commands[0], nowSeconds: run.now, rowLimit: Int(Int32.max))
+        (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: passed))
+        request.further = Array(commands.dropFirst())
+        do {
+            return try await proxy.page(request, group.plan, level, table, read.deadline, trace).split(
+                among: commands, graceStart: request.graceStart)
+        } catch let error as CQLError where TombstoneReport.isCause(of: error) {
+            // The tombstones may be beyond the rows that are needed.
+            return commands.map { _ in nil }
+        }
+    }
+
+    /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
+    private static func mayBeCongestion(_ error: CQLError) -> Bool {
+        switch error {
+        case .readFailure, .readTimeout: !TombstoneReport.isCause(of: error)
+        default: false
+        }
+    }
+
+    private func firstPage(_ part: PlacedRead, _ byteLimit: Int, passed: Int) async throws -> SizedPage {
+        var isRange = true
+        if case .one = part.command.partitions { isRange = false }
+        let sizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: isRange)
+        return try await page(part, part.command, sizing, byteLimit, passed: passed)
+    }
+
+    /// Reads a page, and retries without the per-partition limit if that limit may have cut off needed rows.
+    ///
+    /// - Parameter passed: the number of tombstones that already count against the limit.
+    private func page(
+        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
+    ) async throws -> SizedPage {
+        var sizing: PageSizing = sizing
+        if sizing.partitionRowLimit != nil {
+            do {
+                let merged: MergedPage = try await fetch(part, command, sizing, byteLimit, passed: passed)
+                if try hasOnlyLiveRows(merged) { return SizedPage(merged: merged, sizing: sizing) }
+            } catch {
+                guard ReplicaPageRead.isCausedByLimit(error) else { throw error }
+            }
+            trace?.add("Reading again without a per-partition limit")
+            sizing.disablePartitionLimit()
+        }
+        return SizedPage(merged: try await fetch(part, command, sizing, byteLimit, passed: passed), sizing: sizing)
+    }
+
+    /// Returns whether the per-partition limit may have caused the error. Replicas of release 1.4 fail such requests.
+    private static func isCausedByLimit(_ error: any Error) -> Bool {
+        if case .readFailure? = error as? CQLError { return true }
+        return error is LimitedPagesDiffer
+    }
+
+    /// Returns whether every row that the replicas counted is live on the coordinator too. A row with only dropped
+    /// columns is not, nor is a hidden view row.
+    private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try rowCounts(page).dead == 0 }
+
+    private func rowCounts(_ page: MergedPage) throws -> (live: Int, dead: Int) {
+        let cursor: ReadCursor = page.cursor(isReversed: isReversed)
+        let slots: RowSlots = CurrentPosition(table).regulars
+        var counts: (live: Int, dead: Int) = (0, 0)
+        while true {
+            switch try cursor.step() {
+            case .end: return counts
+            case .blocked: return (counts.live, counts.dead + 1)
+            case .partition: continue
+            case .row:
+                try slots.fill(cursor.row, now: run.now)
+                if slots.isLive { counts.live += 1 } else { counts.dead += 1 }
+            }
+        }
+    }
+
+    /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.
+    private var mayHaveDroppedCells: Bool {
+        !table.definition.droppedColumns.isEmpty
+            || Int(table.definition.nextColumnID) > table.statics.count + table.regulars.count + 1
+    }
+
+    /// Detects a short read: a single-partition page that hit a replica's row limit with too few live rows.
+    private func isShort(_ page: MergedPage, of request: PageRequest, wanted: Int) throws -> Bool {
+        guard case .one = request.command.partitions, page.covered?.clustering != nil,
+            page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
+            page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
+        else { return false }
+        return try rowCounts(page).live < wanted
+    }
+
+    private func fetch(
+        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
+    ) async throws -> MergedPage {
+        var wanted: ReadCommand = command
+        // With a column filter, replicas may stop at different SSTables, and their digests would differ.
+        wanted.columns = nil
+        var request = PageRequest(
+            table: table.definition.id, command: wanted, nowSeconds: run.now,
+            graceStart: table.definition.options.graceStart(at: run.now),
+            rowLimit: min(run.wantedRowCount, sizing.rowLimit),
+            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: passed))
+        request.omitsDeadRows = !level.isSerial
+        request.partitionRowLimit = sizing.partitionRowLimit
+        let wantedCount: Int = request.rowLimit
+        while true {
+            try read.cancellation?.check()
+            let page: MergedPage = try await send(request, for: part)
+            guard request.rowLimit < SelectRun.largestInnerPageSize, try isShort(page, of: request, wanted: wantedCount)
+            else { return page }
+            // Restart from the same position. Reading only the rest could see a later state and miss half a batch.
+            request.rowLimit = min(SelectRun.largestInnerPageSize, request.rowLimit * 4)
+            trace?.add("Short read: reading again with a limit of \(request.rowLimit) rows")
+        }
+    }
+
+    private func send(_ request: PageRequest, for part: PlacedRead) async throws -> MergedPage {
+        if part.separate.isEmpty { return try await proxy.page(request, part.plan, level, table, read.deadline, trace) }
+        return try await proxy.attemptJoined(read.deadline) { [self] in
+            try await proxy.page(request, part.plan, level, table, read.deadline, trace)
+        }
+    }
+
+    /// Reads all pages of one part.
+    private func consume(_ part: PlacedRead, first: () async throws -> SizedPage) async throws -> Progress {
+        var command: ReadCommand = part.command
+        run.beginCommand()
+        do {
+            var sized: SizedPage = try await first()
+            while true {
+                let page: MergedPage = sized.merged
+                let earlierRowCount: Int = run.rowCount
+                run.tombstones.add(page.omittedTombstoneCount)
+                let endsInside: Bool = page.covered?.clustering != nil || part.endsInside
+                let isFull: Bool = try await read.drive(
+                    run, page.cursor(isReversed: isReversed), on: proxy.loop, endsInside: endsInside)
+                if isFull || run.isDone { return .satisfied }
+                guard let rest = rest(of: command, after: page.covered) else {
+                    if !part.endsInside { try run.leavePartition() }
+                    return .needsMore
+                }
+                if run.isPageFull { return .satisfied }
+                command = rest
+                var sizing: PageSizing = sized.sizing
+                sizing.note(rowCount: run.rowCount - earlierRowCount, skipsRest: run.needsNoMoreOfPartition)
+                sized = try await self.page(
+                    part, command, sizing, ReadWindow.byteLimit(of: 1), passed: run.tombstones.pageCount)
+            }
+        } catch is PlacementMoved { return .needsReplanning([command]) }
+    }
+
+    /// Returns the unread remainder of a command, or nil if there is none.
+    private func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
+        guard var mark = covered else { return nil }
+        if run.needsNoMoreOfPartition, mark.key.withUnsafeBytes({ run.held.hasKey($0) }) { mark.clustering = nil }
+        if case .one = command.partitions, mark.clustering == nil { return nil }
+        let rest: ReadCommand = command.after(mark)
+        if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
+        return rest.partitions.start < rest.partitions.end ? rest : nil
+    }
+}

@@ -1,0 +1,25 @@
+import CQL
+
+/// The errors for CQL statements that this server does not support.
+///
+/// The objects that they would create never exist, so a DROP behaves as it does for any missing object. Migrations
+/// often start with `DROP TRIGGER IF EXISTS`.
+enum UnsupportedStatements {
+    /// - Parameter keyspace: the session's keyspace.
+    /// - Returns: nil if the statement is a no-op.
+    static func error(of statement: Statement, _ keyspace: String?) -> CQLError? {
+        switch statement {
+        case .dropTrigger(let drop):
+            if drop.ifExists { return nil }
+            let table: String = shown(drop.table, keyspace)
+            return .invalid(message: "Trigger '\(drop.name)' on '\(table)' doesn't exist")
+        case .createTrigger(let trigger):
+            return .invalid(message: "Trigger class '\(trigger.triggerClass)' couldn't be loaded")
+        default: return .invalid(message: "This server does not support the statement.")
+        }
+    }
+
+    private static func shown(_ name: QualifiedName, _ keyspace: String?) -> String {
+        (name.keyspace ?? keyspace).map { "\($0).\(name.name)" } ?? name.name
+    }
+}

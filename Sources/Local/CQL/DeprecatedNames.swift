@@ -1,0 +1,7 @@
+// Former names of public types, kept so that existing programs compile.
+
+@available(*, deprecated, renamed: "RequestLookahead")
+public typealias RequestsAhead = RequestLookahead
+
+@available(*, deprecated, renamed: "RowCountOffset")
+public typealias RowCountPlace = RowCountOffset

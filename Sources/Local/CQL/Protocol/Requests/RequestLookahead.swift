@@ -1,0 +1,90 @@
+/// Looks ahead at the EXECUTE requests queued after the current one, so that their data can be prefetched.
+///
+/// It validates nothing. It skips what it does not understand, and a request that it finds may be rejected later.
+///
+/// Hot: once per request on a connection that pipelines many requests.
+public struct RequestLookahead {
+    public struct Execution {
+        /// The 16-byte statement ID.
+        public let statementID: UnsafeRawBufferPointer
+        @usableFromInline let values: UnsafeRawBufferPointer
+
+        @inlinable
+        init(statementID: UnsafeRawBufferPointer, values: UnsafeRawBufferPointer) {
+            self.statementID = statementID
+            self.values = values
+        }
+
+        /// Returns the bytes of a bound value, or nil if it is null, unset or truncated.
+        @inlinable
+        public func value(_ index: Int) -> UnsafeRawBufferPointer? {
+            var (offset, left): (Int, Int) = (0, index)
+            while offset <= values.count &- 4, let start = values.baseAddress {
+                let length = Int(Int32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset, as: Int32.self)))
+                offset &+= 4
+                if left == 0 {
+                    guard length >= 0, length <= values.count &- offset else { return nil }
+                    return unsafe UnsafeRawBufferPointer(start: start + offset, count: length)
+                }
+                (offset, left) = (offset &+ max(0, length), left &- 1)
+            }
+            return nil
+        }
+    }
+
+    @usableFromInline let envelopes: UnsafeRawBufferPointer
+    @usableFromInline let hasResultMetadataID: Bool
+    @usableFromInline let flagsByteCount: Int
+    /// The offset of the next envelope to inspect.
+    public var offset = 0
+
+    /// - Parameter envelopes: consecutive envelopes. The last one may be incomplete.
+    @inlinable
+    public init(_ envelopes: UnsafeRawBufferPointer, version: ProtocolVersion) {
+        self.envelopes = envelopes
+        self.hasResultMetadataID = version.hasResultMetadataID
+        self.flagsByteCount = version.hasWideQueryFlags ? 4 : 1
+    }
+
+    /// The next EXECUTE with values; nil at the end.
+    @inlinable
+    public mutating func next() -> Execution? {
+        while envelopes.count &- offset >= FrameHeader.byteCount, let start = envelopes.baseAddress {
+            let head: UnsafeRawPointer = unsafe start + offset
+            let length = Int(UInt32(bigEndian: unsafe head.loadUnaligned(fromByteOffset: 5, as: UInt32.self)))
+            guard length <= envelopes.count &- offset &- FrameHeader.byteCount else { break }
+            offset &+= FrameHeader.byteCount &+ length
+            guard unsafe head.load(fromByteOffset: 1, as: UInt8.self) == 0,
+                unsafe head.load(fromByteOffset: 4, as: UInt8.self) == Opcode.execute.rawValue
+            else { continue }
+            if let found = execution(unsafe head + FrameHeader.byteCount, length) { return found }
+        }
+        passOverAll()
+        return nil
+    }
+
+    @inlinable
+    public mutating func passOverAll() {
+        offset = envelopes.count
+    }
+
+    /// Parses the statement ID, optional result metadata ID, consistency, flags and value count (v5 specification,
+    /// 4.1.6).
+    @inlinable
+    @inline(__always)
+    func execution(_ body: UnsafeRawPointer, _ length: Int) -> Execution? {
+        guard length >= 20, UInt16(bigEndian: unsafe body.loadUnaligned(as: UInt16.self)) == 16 else { return nil }
+        var place = 18
+        if hasResultMetadataID {
+            place &+= 2 &+ Int(UInt16(bigEndian: unsafe body.loadUnaligned(fromByteOffset: place, as: UInt16.self)))
+        }
+        place &+= 2 &+ flagsByteCount &+ 2
+        // Require values without names.
+        guard place <= length, unsafe body.load(fromByteOffset: place &- 3, as: UInt8.self) & 0x41 == 0x01 else {
+            return nil
+        }
+        return unsafe Execution(
+            statementID: UnsafeRawBufferPointer(start: body + 2, count: 16),
+            values: UnsafeRawBufferPointer(start: body + place, count: length &- place))
+    }
+}

@@ -1,0 +1,87 @@
+package import DataModel
+
+/// The version of all formats that nodes store and send: one number for files, messages and cluster metadata.
+/// docs/formats/README.md has the list.
+///
+///     each release supports all versions up to its newest ─▶ the cluster writes the version that all nodes support
+///     ─▶ when all nodes support a newer version, the cluster switches to it permanently
+///
+/// A change to anything that an earlier release must read needs a new version, and is written only from that version
+/// on.
+package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
+    package let rawValue: UInt16
+
+    package init(rawValue: UInt16) {
+        self.rawValue = rawValue
+    }
+
+    /// The version of the first release, and of any node that announces no version.
+    package static let first = FormatVersion(rawValue: 1)
+    /// A column that is dropped and added again keeps the data written after the drop timestamp.
+    package static let returningColumns = FormatVersion(rawValue: 2)
+    /// Nodes have names.
+    package static let nodeNames = FormatVersion(rawValue: 2)
+    /// Roles and their permissions exist.
+    package static let roles = FormatVersion(rawValue: 3)
+    /// Columns can have masks.
+    package static let columnMasks = FormatVersion(rawValue: 3)
+    /// SSTables have packed blocks and partitioned filters.
+    package static let packedFiles = FormatVersion(rawValue: 3)
+    /// Read pages may omit rows that have no live data.
+    package static let liveRows = FormatVersion(rawValue: 3)
+    /// Columns can have indexes.
+    package static let indexes = FormatVersion(rawValue: 4)
+    /// A change of replication is a ring change, and the metadata records which ranges changed owners without streaming.
+    package static let replicationChanges = FormatVersion(rawValue: 5)
+    /// Writes, hints and streams carry what a replica needs to check them against truncations and the schema.
+    package static let checkedWrites = FormatVersion(rawValue: 5)
+    /// Manifests record more about tables and SSTables, and a commit log record can hold several mutations.
+    package static let storageRecords = FormatVersion(rawValue: 5)
+    /// The metadata holds backup jobs, schedules, tables that are being restored, and the permissions for these.
+    package static let backups: FormatVersion = FormatVersion(rawValue: 6)
+    /// Manifests record the tokens that a cleanup could not remove from a missing SSTable.
+    package static let deferredCleanup: FormatVersion = FormatVersion(rawValue: 7)
+    /// A recovery of the voters skips epochs only for the nodes that it newly declares lost.
+    package static let orderedRecoveries: FormatVersion = FormatVersion(rawValue: 7)
+    /// Keyspaces have user-defined functions and aggregates, and roles have permissions on single functions.
+    package static let userFunctions: FormatVersion = FormatVersion(rawValue: 7)
+    /// Tables can be materialized views.
+    package static let views: FormatVersion = FormatVersion(rawValue: 7)
+    /// Tables can have compact storage.
+    package static let compactTables: FormatVersion = FormatVersion(rawValue: 7)
+    /// Views can have CONTAINS and CONTAINS KEY in their WHERE clauses.
+    package static let containsInViews: FormatVersion = FormatVersion(rawValue: 8)
+    /// View rows keep the bytes of a base partition key that their clustering key changes.
+    package static let exactViewKeys: FormatVersion = FormatVersion(rawValue: 9)
+    /// Tables have change logs, and their mutations carry change stamps.
+    package static let changeFeeds: FormatVersion = FormatVersion(rawValue: 10)
+    /// A ring change records which nodes it may proceed without.
+    package static let absentNodes: FormatVersion = FormatVersion(rawValue: 11)
+    /// Paxos values can be the intents and outcomes of transactions.
+    package static let transactions: FormatVersion = FormatVersion(rawValue: 12)
+    /// Tables have a `transactional_mode`.
+    package static let transactionalModes: FormatVersion = FormatVersion(rawValue: 13)
+    /// Replicas answer serial reads without a ballot.
+    package static let quietReads: FormatVersion = FormatVersion(rawValue: 13)
+    /// One request can read several single partitions.
+    package static let groupedReads: FormatVersion = FormatVersion(rawValue: 13)
+    /// Indexes can have analyzers, and replicas search and rank by them.
+    package static let textIndexes: FormatVersion = FormatVersion(rawValue: 14)
+
+    /// The newest version that this release supports.
+    package static let newest: FormatVersion = textIndexes
+
+    package static func needed(for view: ViewDefinition) -> FormatVersion {
+        view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views
+    }
+
+    package static func < (left: FormatVersion, right: FormatVersion) -> Bool { left.rawValue < right.rawValue }
+
+    package var description: String { "\(rawValue)" }
+
+    /// Parses the gossip representation.
+    init?(_ text: String) {
+        guard let number = UInt16(text), number > 0 else { return nil }
+        self.init(rawValue: number)
+    }
+}

@@ -1,0 +1,42 @@
+/// The write rate limit while compaction is behind. It decreases while SSTable overlap grows and recovers when the
+/// overlap shrinks.
+///
+/// A pure value: the owner of the memtables updates it ten times a second and admits writes at the resulting rate.
+package struct CompactionBackpressure: Sendable, Equatable {
+    /// The number of overlapping uncompacted SSTables at which throttling starts. Normally there are only a few.
+    package static let throttleDepth = 24
+    /// How often `update` is called.
+    package static let updatesPerSecond = 10
+    /// The minimum rate. A node that cannot compact at all reports that in other ways.
+    private static let minimumBytesPerSecond: Double = 65_536
+
+    /// Nil while writes are not throttled.
+    package private(set) var bytesPerSecond: Double?
+    private var lastDepth = 0
+
+    package init() {}
+
+    /// Updates the rate.
+    ///
+    /// - Parameters:
+    ///   - depth: the maximum number of SSTables awaiting compaction that cover one token.
+    ///   - writtenByteCount: the bytes written since the previous call.
+    package mutating func update(depth: Int, writtenByteCount: Int) {
+        defer { lastDepth = depth }
+        guard depth >= CompactionBackpressure.throttleDepth else {
+            // Raise the rate gradually, to avoid oscillation.
+            guard let pace = bytesPerSecond, depth > CompactionBackpressure.throttleDepth / 2 else {
+                bytesPerSecond = nil
+                return
+            }
+            bytesPerSecond = pace * 1.05
+            return
+        }
+        let written: Double = Double(writtenByteCount) * Double(CompactionBackpressure.updatesPerSecond)
+        let pace: Double = bytesPerSecond ?? max(written, CompactionBackpressure.minimumBytesPerSecond * 16)
+        // A depth far above the limit must shrink. A depth near the limit only must not grow.
+        let isFar: Bool = depth >= CompactionBackpressure.throttleDepth * 2
+        let factor: Double = depth > lastDepth ? (isFar ? 0.5 : 0.8) : (isFar ? 0.95 : 1)
+        bytesPerSecond = max(CompactionBackpressure.minimumBytesPerSecond, pace * factor)
+    }
+}

@@ -1,0 +1,133 @@
+import DataModel
+import Environment
+import Primitives
+
+/// The inputs and progress of a compaction that commits its output in pieces.
+///
+///     inputs   ├────────────────────────────────────┤          A large output is split into equal token ranges.
+///              ├────────────────────────────────────┤          A finished piece becomes live, and the inputs
+///     pieces   ├── done ──┼── done ──┼── next ──┼───┤          are then visible only after its end.
+struct IncrementalCompaction {
+    private struct Piece {
+        let end: Token
+        /// The piece's share of the inputs, assuming evenly distributed partitions.
+        let byteCount: Int
+        /// The size of the inputs that end in this piece and are not shared with another shard.
+        let freedByteCount: Int
+
+        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
+            var (share, freed): (Double, Int) = (0, 0)
+            for file in inputs where file.entry.tokens.overlaps(tokens) {
+                let own: ClosedRange<Token> = file.entry.tokens
+                share += Double(sizes[file.generation] ?? file.byteCount) * own.clamped(to: tokens).width / own.width
+                if tokens.contains(own.upperBound), !shared.contains(file.generation) { freed += file.byteCount }
+            }
+            (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
+        }
+    }
+
+    let table: TableStore
+    /// The inputs as they are live now, each restricted to its uncompacted range.
+    var inputs: [LiveSSTable]
+    /// The token up to which the compaction is done. Nil at the start.
+    var doneEnd: Token?
+    private let shard: ShardStore
+    /// The token range that the inputs cover together.
+    private let span: ClosedRange<Token>
+    private let pieces: [Piece]
+    /// The output of other shards for SSTables shared with this one. Those free no space until all shards are done.
+    private let sharedByteCount: Int
+
+    /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
+    init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], of table: TableStore, in shard: ShardStore) {
+        self.table = table
+        self.inputs = inputs
+        self.shard = shard
+        let first: Token = inputs.map(\.entry.tokens.lowerBound).min() ?? shard.tokens.lowerBound
+        let last: Token = inputs.map(\.entry.tokens.upperBound).max() ?? shard.tokens.upperBound
+        self.span = first...max(first, last)
+        let byteCount: Int = inputs.reduce(0) { $0 + (sizes[$1.generation] ?? $1.byteCount) }
+        let width: Double = TokenRanges(inputs.map(\.entry.tokens)).runs.reduce(0) { $0 + $1.width }
+        let density: Double = Double(byteCount) / max(0x1p-40, width / shard.tokens.width)
+        // Do not split if an input is corrupt: one with a corrupt tail cannot be reopened after each piece.
+        let isWhole: Bool = inputs.allSatisfy {
+            $0.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[$0.generation] == nil
+        }
+        let count: Int = isWhole ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
+        let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
+        let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
+        let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
+            ![file.table.statistics.firstToken, file.table.statistics.lastToken].allSatisfy(shard.tokens.contains)
+        }
+        let generations: Set<UInt64> = Set(shared.map(\.generation))
+        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes, generations) }
+        self.sharedByteCount = shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
+    }
+
+    /// Splits `tokens` into `count` equal ranges and returns the last token of each range that overlaps `span`.
+    static func ends(of count: Int, in tokens: ClosedRange<Token>, within span: ClosedRange<Token>) -> [Token] {
+        let (first, last): (UInt64, UInt64) = (tokens.lowerBound.ordinal, tokens.upperBound.ordinal)
+        // The count is a power of two. Each range has this many tokens, apart from rounding.
+        let width: UInt64 = (last - first) / UInt64(max(1, count))
+        guard count > 1, width > 0 else { return [span.upperBound] }
+        var ends: [Token] = []
+        for index in 1..<count {
+            let end: UInt64 = first + width * UInt64(index)
+            if end >= span.lowerBound.ordinal, end < span.upperBound.ordinal { ends.append(Token(ordinal: end)) }
+        }
+        return ends + [span.upperBound]
+    }
+
+    var job: CompactionJob {
+        var job = CompactionJob(
+            purge: table.purge(compacting: inputs), directory: shard.directory.folder, disk: shard.host.disk,
+            time: shard.host.time, throttle: shard.throttle
+        ) { [shard, table] in
+            SSTableWriter.Options(
+                table: table.definition, form: shard.directory.sstableFormat, generation: shard.directory.allocateGeneration(),
+                expectedPartitionCount: 0)
+        }
+        job.pieceEnds = pieces.map(\.end)
+        return job
+    }
+
+    /// Returns the token range that a finished piece covers.
+    func tokens(of part: CompactionPart) -> ClosedRange<Token> {
+        let first: Token = doneEnd.map { Token(ordinal: $0.ordinal + 1) } ?? span.lowerBound
+        return first...max(first, part.isLast ? span.upperBound : part.end)
+    }
+
+    /// Returns the inputs that remain live once everything up to `end` is compacted. Partly compacted inputs are
+    /// reopened with a narrower range, because running reads still need the full range.
+    func rest(after end: Token, in shard: ShardStore) async throws(StorageError) -> [LiveSSTable] {
+        var rest: [LiveSSTable] = []
+        do throws(StorageError) {
+            for file in inputs where file.table.tokens.map({ $0.upperBound > end }) ?? false {
+                if file.entry.tokens.lowerBound > end {
+                    rest.append(file)
+                    continue
+                }
+                var entry: ShardManifest.File = file.entry
+                entry.tokens = Token(ordinal: end.ordinal + 1)...entry.tokens.upperBound
+                rest.append(try await LiveSSTable.open(entry, folder: shard.directory.folder, disk: shard.host.disk))
+            }
+            return rest
+        } catch {
+            for file in rest where !inputs.contains(where: { $0.table === file.table }) { await file.table.close() }
+            throw error
+        }
+    }
+
+    var isInPieces: Bool { pieces.count > 1 }
+
+    /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
+    /// deleted only when all its pieces are done.
+    var neededByteCount: Int {
+        var (most, present): (Int, Int) = (0, 0)
+        for piece in pieces {
+            most = max(most, present + piece.byteCount)
+            present += piece.byteCount - piece.freedByteCount
+        }
+        return most + sharedByteCount
+    }
+}

@@ -1,0 +1,112 @@
+import DataModel
+import Primitives
+
+/// Merges sorted runs and removes duplicates.
+struct IndexRunMerge {
+    private struct Head {
+        var item: IndexRun.Item
+        let run: Int
+        var place: Int
+    }
+
+    private let runs: [IndexRun]
+    /// A min-heap.
+    private var heads: [Head] = []
+
+    init(_ runs: [IndexRun]) {
+        self.runs = runs
+        for (number, run) in runs.enumerated() where run.count > 0 {
+            heads.append(Head(item: run[0], run: number, place: 0))
+        }
+        for index in stride(from: heads.count / 2, through: 0, by: -1) { sink(index) }
+    }
+
+    /// The item that `next` will return.
+    var first: IndexRun.Item? { heads.first?.item }
+
+    /// Hot: once per flushed entry. The result is valid for the lifetime of the runs.
+    mutating func next() -> IndexRun.Item? {
+        guard let item = first else { return nil }
+        repeat { advance() } while first.map { $0.compare(item) == 0 } ?? false
+        return item
+    }
+
+    private mutating func advance() {
+        let (run, place): (Int, Int) = (heads[0].run, heads[0].place + 1)
+        if place < runs[run].count {
+            heads[0].item = runs[run][place]
+            heads[0].place = place
+        } else {
+            heads.swapAt(0, heads.count - 1)
+            heads.removeLast()
+        }
+        sink(0)
+    }
+
+    private mutating func sink(_ start: Int) {
+        var index: Int = start
+        while true {
+            var least: Int = index
+            let child: Int = 2 * index + 1
+            if child < heads.count, heads[child].item.compare(heads[least].item) < 0 { least = child }
+            if child + 1 < heads.count, heads[child + 1].item.compare(heads[least].item) < 0 { least = child + 1 }
+            if least == index { return }
+            heads.swapAt(index, least)
+            index = least
+        }
+    }
+}
+
+/// Presents runs like an index file: terms as partitions and row keys as their rows.
+final class IndexRunCursor: SourceCursor {
+    private var merge: IndexRunMerge
+    private var term: IndexRun.Item?
+    private var keyBytes = ByteWriter(capacity: 64)
+    private var placeBytes = ByteWriter(capacity: 64)
+
+    private(set) var token: Token = .minimum
+    let partitionDeletion: Deletion = .none
+    let staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
+    let rangeDeletions: [RangeDeletion] = []
+
+    init(_ runs: [IndexRun]) {
+        self.merge = IndexRunMerge(runs)
+    }
+
+    func load() async throws(StorageError) {}
+
+    func nextPartition() -> SourceStep {
+        while hasRow { _ = merge.next() }
+        term = merge.first
+        guard let term else { return .end }
+        token = Token(ordinal: term.entry.prefix)
+        keyBytes.removeAll()
+        term.withTerm { keyBytes.write($0) }
+        return .ready
+    }
+
+    private var hasRow: Bool {
+        guard let term, let next = merge.first else { return false }
+        return next.compareTerm(term) == 0
+    }
+
+    func nextRow() -> SourceStep {
+        guard hasRow, let item = merge.next() else { return .end }
+        placeBytes.removeAll()
+        item.writeRowKey(to: &placeBytes)
+        return .ready
+    }
+
+    var key: UnsafeRawBufferPointer { keyBytes.withUnsafeBytes { $0 } }
+    var clustering: UnsafeRawBufferPointer { placeBytes.withUnsafeBytes { $0 } }
+    var row: UnsafeRawBufferPointer { IndexRunCursor.markerOnlyRow }
+
+    /// The body of a row that has only a row marker. It is never deallocated.
+    nonisolated(unsafe) static let markerOnlyRow: UnsafeRawBufferPointer = {
+        var writer = ByteWriter(capacity: 16)
+        RowWriter(marker: RowMarker(timestamp: 0), baseTimestamp: 0, deletion: .none, to: &writer).finish(&writer)
+        let bytes = UnsafeMutableRawBufferPointer.allocate(byteCount: writer.count, alignment: 8)
+        writer.withUnsafeBytes { bytes.copyMemory(from: $0) }
+        return UnsafeRawBufferPointer(bytes)
+    }()
+}

@@ -1,0 +1,63 @@
+import DataModel
+import Environment
+import Primitives
+
+/// The in-memory terms and row keys of an index: an unsorted batch that receives writes, and sorted runs.
+///
+///     write ─▶ batch ──(full, or searched)──▶ run ──(searched)──▶ merged with its neighbor while sizes are similar
+///
+/// Entries are never inserted in order one by one, so writes are cheap. A lookup costs a few binary searches.
+struct IndexRunSet: ~Copyable {
+    /// The number of entries at which the batch is sorted.
+    private static var batchCount: Int { internalLimit(16_384, small: 12) }
+    /// The maximum number of entries in a merged run.
+    private static var mergedCount: Int { internalLimit(32_768, small: 48) }
+
+    private var batch = IndexEntryBatch()
+    private var runs: [IndexRun] = []
+    private var runsByteCount = 0
+
+    var byteCount: Int { runsByteCount &+ batch.byteCount }
+
+    /// Hot: once per index for each row written.
+    @inline(__always)
+    mutating func add(_ term: UnsafeRawBufferPointer, _ place: UnsafeRawBufferPointer) {
+        batch.add(term, place)
+        if batch.count >= IndexRunSet.batchCount || batch.isLong { sort() }
+    }
+
+    mutating func add(_ term: [UInt8], _ place: [UInt8]) {
+        term.withUnsafeBytes { term in place.withUnsafeBytes { add(term, $0) } }
+    }
+
+    /// Returns a snapshot of all entries added so far.
+    mutating func all() -> [IndexRun] {
+        if batch.count > 0 { sort() }
+        while runs.count > 1, shouldMerge(runs.count - 1) { merge(runs.count - 1) }
+        // Each search also merges one pair of the older runs.
+        if let next = runs.indices.dropFirst().first(where: { shouldMerge($0) }) { merge(next) }
+        return runs
+    }
+
+    /// Whether the run at this index is worth merging with its predecessor.
+    private func shouldMerge(_ place: Int) -> Bool {
+        guard runs[place - 1].byteCount + runs[place].byteCount < IndexEntryBatch.recordsByteLimit else { return false }
+        let (before, count): (Int, Int) = (runs[place - 1].count, runs[place].count)
+        return before < 2 * count && before + count <= IndexRunSet.mergedCount
+    }
+
+    private mutating func merge(_ place: Int) {
+        runs[place - 1] = IndexRun.merged(runs[place - 1], runs[place])
+        runs.remove(at: place)
+        runsByteCount = runs.reduce(0) { $0 + $1.byteCount }
+    }
+
+    @inline(never)
+    private mutating func sort() {
+        var full = IndexEntryBatch()
+        swap(&full, &batch)
+        let run: IndexRun = full.sorted()
+        runs.append(run)
+        runsByteCount += run.byteCount
+    }
+}

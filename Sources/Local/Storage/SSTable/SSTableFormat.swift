@@ -1,0 +1,11 @@
+/// The SSTable formats that this release reads (docs/formats/sstable.md). The format to write is configurable
+/// (`StorageOptions.fileForm`), because peers and the previous release must be able to read it.
+public enum SSTableFormat: UInt32, Comparable, Sendable, CaseIterable {
+    case first = 1
+    /// Adds packed blocks, partitioned Bloom filters, bounded roots and compression dictionaries.
+    case packed = 2
+
+    public static let newest: SSTableFormat = .packed
+
+    public static func < (left: SSTableFormat, right: SSTableFormat) -> Bool { left.rawValue < right.rawValue }
+}

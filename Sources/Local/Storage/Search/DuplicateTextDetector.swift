@@ -1,0 +1,121 @@
+import DataModel
+import Primitives
+
+/// Finds SSTables that contain duplicates of the same texts, so that they are compacted together.
+///
+/// Term statistics are summed over SSTables. A ring change streams a range from several replicas, and a compaction
+/// strategy may never merge those SSTables, so their rows would be counted several times.
+struct DuplicateTextDetector {
+    /// The number of documents per SSTable that are looked up in the others.
+    private static let sampleCount: Int = 64
+    /// Duplicates are compacted once they reach this fraction of their SSTables' documents. New SSTables are checked
+    /// once they reach this fraction of the bytes. This keeps the work proportional to the data that has arrived.
+    private static let minimumRatio: Double = 0.05
+
+    /// The index of one SSTable.
+    private struct Source {
+        let file: LiveSSTable
+        let segments: [FileSegment]
+
+        var documentCount: Int { segments.reduce(0) { $0 + $1.summary.documentCount } }
+    }
+
+    /// The generations of the SSTables in which the last check found few duplicates. Group members are excluded, so
+    /// that the remains of an interrupted compaction are checked again.
+    private var examined: Set<UInt64> = []
+    /// Disjoint sets of SSTable generations to compact together.
+    private(set) var groups: [Set<UInt64>] = []
+
+    /// Whether enough of `files` is new to justify another check.
+    func needsCheck(at files: [LiveSSTable], _ index: TableIndex) -> Bool {
+        var (newByteCount, byteCount): (Int, Int) = (0, 0)
+        for file in DuplicateTextDetector.suspects(among: files, index) {
+            byteCount += file.byteCount
+            if !examined.contains(file.generation) { newByteCount += file.byteCount }
+        }
+        return newByteCount > 0 && Double(newByteCount) >= DuplicateTextDetector.minimumRatio * Double(byteCount)
+    }
+
+    static func find(
+        among files: [LiveSSTable], _ index: TableIndex, _ shard: ShardStore
+    ) async throws(StorageError) -> DuplicateTextDetector {
+        var sources: [Source] = []
+        for file in suspects(among: files, index) {
+            guard let entries = index.files[file.generation] else { continue }
+            let summaries: [SegmentSummary] = try await index.summaries(of: file.generation, entries, shard.cache)
+            let segments: [FileSegment] = summaries.enumerated().map {
+                FileSegment(entries, $0, $1, within: file.entry.tokens, shard.cache)
+            }
+            sources.append(Source(file: file, segments: segments))
+        }
+        var copies: DuplicateTextDetector = DuplicateTextDetector()
+        var grouped: Set<UInt64> = []
+        for source in sources where !grouped.contains(source.file.generation) {
+            if shard.isClosed { throw .closed }
+            let others: [Source] = sources.filter {
+                !grouped.contains($0.file.generation) && mayShareWrites(source.file, $0.file)
+            }
+            guard let group = try await group(of: source, among: others) else { continue }
+            copies.groups.append(group)
+            grouped.formUnion(group)
+        }
+        copies.examined = Set(sources.map(\.file.generation)).subtracting(grouped)
+        return copies
+    }
+
+    private static func suspects(among files: [LiveSSTable], _ index: TableIndex) -> [LiveSSTable] {
+        let indexed: [LiveSSTable] = files.filter { index.files[$0.generation] != nil }
+        return indexed.filter { (file: LiveSSTable) in indexed.contains { mayShareWrites(file, $0) } }
+    }
+
+    /// Duplicates have overlapping timestamps, which successive flushes rarely do.
+    private static func mayShareWrites(_ one: LiveSSTable, _ other: LiveSSTable) -> Bool {
+        one.generation != other.generation && one.entry.tokens.overlaps(other.entry.tokens)
+            && one.table.statistics.minTimestamp <= other.maximumTimestamp
+            && other.table.statistics.minTimestamp <= one.maximumTimestamp
+    }
+
+    /// Returns the generations of a source and of those that duplicate its rows, or nil if there are few duplicates.
+    private static func group(of source: Source, among others: [Source]) async throws(StorageError) -> Set<UInt64>? {
+        let stride: Int = max(1, source.documentCount / sampleCount)
+        var group: Set<UInt64> = [source.file.generation]
+        var (documentCount, copyCount, next): (Int, Int, Int) = (source.documentCount, 0, stride / 2)
+        for segment in source.segments where !others.isEmpty {
+            while next < segment.summary.documentCount {
+                let place: IndexedRowKey = try await segment.decodedRowKey(of: next)
+                next += stride
+                for other in others where source.file.entry.tokens.contains(place.token) {
+                    guard try await has(other, place) else { continue }
+                    copyCount += stride
+                    if group.insert(other.file.generation).inserted { documentCount += other.documentCount }
+                }
+                await Task.yield()
+            }
+            next -= segment.summary.documentCount
+        }
+        return copyCount > 0 && Double(copyCount) >= minimumRatio * Double(documentCount) ? group : nil
+    }
+
+    private static func has(_ source: Source, _ place: IndexedRowKey) async throws(StorageError) -> Bool {
+        guard source.file.entry.tokens.contains(place.token) else { return false }
+        let row: ClusteringSlice = ClusteringSlice(start: place.bytes, end: place.bytes + [0])
+        for segment in source.segments where segment.summary.tokens.contains(place.token) {
+            if try await !segment.documents(in: row).isEmpty { return true }
+        }
+        return false
+    }
+}
+
+extension TableStore {
+    var textIndexes: [TableIndex] { indexes.filter { $0.target.analyzers != nil } }
+
+    /// Checks each full-text index for duplicates, and invalidates the compaction plans.
+    func findDuplicateTexts(among files: [LiveSSTable]) async throws(StorageError) {
+        defer { compaction.invalidateRequests() }
+        for index in textIndexes where index.duplicates.needsCheck(at: files, index) {
+            do throws(StorageError) {
+                index.duplicates = try await DuplicateTextDetector.find(among: files, index, shard)
+            } catch { try discardFile(of: index, after: error) }
+        }
+    }
+}

@@ -1,0 +1,27 @@
+import Synchronization
+
+/// The open components of a node, and how to close each. Used both for shutdown and to clean up after a failed startup.
+final class ShutdownSequence: Sendable {
+    /// In shutdown order. In-flight client requests still need the peers, which disconnect once gossip announces the
+    /// shutdown. Everything that writes stops before storage.
+    enum Part: Int, CaseIterable {
+        case guardrails
+        case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery, ring,
+            healer, streams, views, changes, metadata
+        case messages, archive, hints, storage, dataDirectory
+    }
+
+    private let closings = Mutex<[Part: @Sendable () async -> Void]>([:])
+
+    func add(_ part: Part, _ close: @escaping @Sendable () async -> Void) {
+        closings.withLock { $0[part] = close }
+    }
+
+    /// Closes each open component once.
+    func close() async {
+        for part in Part.allCases {
+            let close: (@Sendable () async -> Void)? = closings.withLock { $0.removeValue(forKey: part) }
+            await close?()
+        }
+    }
+}

@@ -1,0 +1,147 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Primitives
+
+/// The activity of ordinary users: they log in to nodes, keep their connections, and use tables.
+///
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
+final class UserSessions: @unchecked Sendable {
+    private struct SessionKey: Hashable {
+        let node: Int
+        let user: String
+    }
+
+    private let cluster: SimulatedCluster
+    private let recorder: HistoryRecorder<AccessAttempt, AccessOutcome>
+    /// Connections that stay open, regardless of changes to their users' permissions.
+    private var connections: [SessionKey: CQLConnection] = [:]
+    private var statements: [SessionKey: [String: PreparedStatement]] = [:]
+    /// The persistent logins that are in progress.
+    private var arriving: Set<SessionKey> = []
+    private var loginCount = 0
+    private let keyCount = 20
+
+    init(_ clock: HistoryClock, _ cluster: SimulatedCluster) {
+        self.cluster = cluster
+        self.recorder = HistoryRecorder("access", clock)
+    }
+
+    /// All attempts, in order of invocation.
+    var attempts: AccessChecker.Attempts {
+        recorder.keys.flatMap { recorder.history(of: $0) }.sorted { $0.invoked < $1.invoked }
+    }
+
+    /// Whether no login is in progress.
+    var isQuiet: Bool { loginCount == 0 }
+
+    // MARK: Logging in
+
+    /// Logs a user in. It runs in the background, because the response to a rejected login is delayed.
+    ///
+    /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
+    func logIn(_ user: String, password: Int, at node: Int, client: Int, stays: Bool) {
+        let place = SessionKey(node: node, user: user)
+        if stays, !arriving.insert(place).inserted { return }
+        loginCount += 1
+        cluster.clients.host.background.run("log in", on: cluster.clients.host.loops[client % 2]) { [self] in
+            let connection: CQLConnection? = await connect(place, password, client)
+            if stays {
+                connections[place] = connection
+                statements[place] = nil
+                arriving.remove(place)
+            } else {
+                connection?.close()
+            }
+            loginCount -= 1
+        }
+    }
+
+    private func connect(_ place: SessionKey, _ password: Int, _ client: Int) async -> CQLConnection? {
+        var options = ConnectionOptions()
+        options.credentials = Credentials(
+            user: place.user, password: AccessDirectory.text(ofPassword: password))
+        options.connectTimeout = .seconds(5)
+        options.requestTimeout = .seconds(2)
+        let ticket = begin(.logIn(place.user, password: password), place, client)
+        do {
+            let connection = try await cluster.clients.connect(
+                to: cluster.nodes[place.node], options: options, loop: client % 2)
+            recorder.end(ticket, .permitted)
+            return connection
+        } catch CQLError.badCredentials {
+            recorder.end(ticket, .refused)
+        } catch {
+            recorder.forget(ticket, because: "\(error)")
+        }
+        return nil
+    }
+
+    // MARK: Using tables
+
+    /// Reads or writes a table as a user.
+    ///
+    /// - Parameter way: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
+    /// - Returns: whether there was a connection and a response.
+    @discardableResult
+    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool {
+        let place = SessionKey(node: node, user: user)
+        guard let connection = connections[place], connection.isOpen else {
+            connections[place] = nil
+            return false
+        }
+        let key = Int32(truncatingIfNeeded: client.generator.below(keyCount))
+        let text: String =
+            right.isWrite
+            ? "INSERT INTO sim.\(right.table) (k, v) VALUES (?, ?)" : "SELECT v FROM sim.\(right.table) WHERE k = ?"
+        let values: [(any CQLEncodable)?] = right.isWrite ? [key, key] : [key]
+        var options = QueryOptions(consistency: .one)
+        // Supply a timestamp, because a node with a wrong clock does not assign one.
+        if right.isWrite { options.timestamp = 1 }
+        var prepared: PreparedStatement?
+        do {
+            if way > 1 { prepared = try await statement(text, place, connection) }
+        } catch { return false }
+        let ticket = begin(.use(user, right), place, client.number)
+        do {
+            if let prepared {
+                _ = try await connection.execute(prepared, values: values, options: options)
+            } else if way == 1, right.isWrite {
+                _ = try await connection.batch(
+                    [BatchStatement(text, values: values)], type: .unlogged, options: options)
+            } else {
+                _ = try await connection.query(text, values: values, options: options)
+            }
+            recorder.end(ticket, .permitted)
+        } catch CQLError.unauthorized(let message) {
+            recorder.end(ticket, message.hasPrefix("You have to be logged in") ? .loggedOut : .refused)
+        } catch {
+            recorder.forget(ticket, because: "\(error)")
+            return false
+        }
+        return true
+    }
+
+    func close() {
+        for place in connections.keys.sorted(by: { ($0.node, $0.user) < ($1.node, $1.user) }) {
+            connections[place]?.close()
+        }
+        connections = [:]
+    }
+
+    private func statement(
+        _ text: String, _ place: SessionKey, _ connection: CQLConnection
+    ) async throws -> PreparedStatement {
+        if let statement = statements[place]?[text] { return statement }
+        let made = try await connection.prepare(text)
+        statements[place, default: [:]][text] = made
+        return made
+    }
+
+    private func begin(
+        _ attempt: AccessAttempt, _ place: SessionKey, _ client: Int
+    ) -> HistoryRecorder<AccessAttempt, AccessOutcome>.Ticket {
+        recorder.begin(place.node, attempt, client: client, node: place.node + 1)
+    }
+}

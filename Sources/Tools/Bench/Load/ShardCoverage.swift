@@ -1,0 +1,32 @@
+import LoadGeneration
+
+/// Tracks which server shards each client thread has a connection to.
+struct ShardCoverage {
+    private let threadCount: Int
+    /// By node; 0 for a node that does not advertise shards.
+    private var shardCounts: [Int: Int] = [:]
+    /// The connected (thread, node, shard) triples.
+    private var connectedShards: Set<[Int]> = []
+
+    init(threadCount: Int) {
+        self.threadCount = threadCount
+    }
+
+    mutating func add(node: Int, _ shard: ConnectionShard?, thread: Int) {
+        shardCounts[node] = max(shardCounts[node] ?? 0, Int(min(shard?.count ?? 0, 1 << 16)))
+        if let shard { connectedShards.insert([thread, node, Int(clamping: shard.index)]) }
+    }
+
+    /// The summary shown to the user.
+    var summary: String {
+        let wanted: Int = shardCounts.values.reduce(0, +) * threadCount
+        guard wanted > 0 else { return "routing by node: no node advertises its shards" }
+        let silentCount: Int = shardCounts.values.count { $0 == 0 }
+        let words: String =
+            "routing by node and shard"
+            + (silentCount > 0 ? ", by node only for \(silentCount) of \(shardCounts.count) nodes" : "")
+        guard connectedShards.count < wanted else { return words }
+        return words
+            + "; only \(connectedShards.count) of \(wanted) thread-shard pairs have a connection: raise --connections"
+    }
+}
