@@ -72,10 +72,10 @@ let omitsTLS: Bool = Context.environment["MARTLET_WITHOUT_TLS"] != nil
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
-    "Distributed": ["Coordination", "AntiEntropy", "Views", "Changes"],
-    "Execution": ["JavaInterpreter", "Query", "Definitions", "TableFiles"],
+    "Distributed": ["Coordination", "AntiEntropy", "Views", "ChangeFeeds"],
+    "Execution": ["JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
-        "Administration", "Archiving", "Backup", "NodeCore", "NativeTransport", "NodeMetrics", "LiveImport",
+        "AdminProtocol", "Archiving", "Backup", "NodeCore", "NativeTransport", "NodeMetrics", "LiveImport",
         "AdminService", "Server", "EndToEnd",
     ],
     "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "SimulatedHost"],
@@ -158,19 +158,19 @@ let layers: [Target] = [
         ]),
     // Reading, publishing and expiring change feeds.
     layer(
-        "Changes",
+        "ChangeFeeds",
         imports: [
             "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
     // Admin reports and their HTTP transport.
-    layer("Administration", imports: ["Environment", "DataModel", "Primitives"], unoptimised),
+    layer("AdminProtocol", imports: ["Environment", "DataModel", "Primitives"], unoptimised),
     // Captures, encodes and replays archived writes.
     layer("Archiving", imports: ["Coordination", "Cluster", "Storage", "DataModel", "Primitives"]),
     // Cluster-wide backup and restore jobs, and what they store in a destination.
     layer(
         "Backup",
         imports: [
-            "Archiving", "Administration", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment",
+            "Archiving", "AdminProtocol", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment",
             "DataModel",
             "Primitives", logging,
         ], unoptimised),
@@ -181,7 +181,7 @@ let layers: [Target] = [
         "Query",
         imports: [
             "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CPCRE2",
-            "JavaInterpreter", "Changes",
+            "JavaInterpreter", "ChangeFeeds",
         ]),
     // Schema, role and DESCRIBE statements.
     layer(
@@ -190,7 +190,7 @@ let layers: [Target] = [
         unoptimised),
     // Inspects, verifies and imports directories of SSTables.
     layer(
-        "TableFiles",
+        "SSTableTools",
         imports: [
             "Definitions", "CassandraFiles", "Query", "CQL", "Cluster", "Storage", "Environment", "DataModel",
             "Primitives",
@@ -199,9 +199,9 @@ let layers: [Target] = [
     layer(
         "NodeCore",
         imports: [
-            "Definitions", "Query", "Administration", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster",
+            "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster",
             "Environment",
-            "Backup", "Views", "Changes", "DataModel", "Primitives", logging,
+            "Backup", "Views", "ChangeFeeds", "DataModel", "Primitives", logging,
         ]),
     layer(
         "NativeTransport",
@@ -216,14 +216,14 @@ let layers: [Target] = [
     layer(
         "LiveImport",
         imports: [
-            "NodeCore", "TableFiles", "Definitions", "Query", "Backup", "Administration", "Views", "AntiEntropy",
+            "NodeCore", "SSTableTools", "Definitions", "Query", "Backup", "AdminProtocol", "Views", "AntiEntropy",
             "Coordination", "CassandraFiles", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives",
         ]),
     layer(
         "AdminService",
         imports: [
-            "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "TableFiles", "CassandraFiles", "Query",
-            "Administration", "AntiEntropy", "CQL", "Coordination",
+            "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles", "Query",
+            "AdminProtocol", "AntiEntropy", "CQL", "Coordination",
             "Backup", "Views", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
         ], unoptimised),
     layer("Server", imports: ["NativeTransport", "AdminService", "NodeCore", "Environment"]),
@@ -260,7 +260,7 @@ let layers: [Target] = [
         "Simulation",
         imports: [
             "Server", "NodeCore", "Driver", "SimulatedHost", "Storage", "Cluster", "CQL", "Environment", "DataModel",
-            "Primitives", "Administration",
+            "Primitives", "AdminProtocol",
         ]),
     // CQL's data semantics in plain code. It imports nothing, so that it cannot share a bug with the engine.
     layer("ReferenceModel"),
@@ -283,17 +283,17 @@ let layers: [Target] = [
             "LoadGeneration", "Driver", "CQL", "YAML", "Environment", "DataModel", "Primitives", "CWebAssets",
             histogram,
         ], unoptimised),
-    layer("Nodetool", imports: ["Administration", "Environment", "DataModel", "Primitives"], unoptimised),
+    layer("Nodetool", imports: ["AdminProtocol", "Environment", "DataModel", "Primitives"], unoptimised),
     layer(
         "DevelopmentCluster",
-        imports: ["Driver", "Administration", "Environment", "DataModel", "Primitives"], unoptimised),
+        imports: ["Driver", "AdminProtocol", "Environment", "DataModel", "Primitives"], unoptimised),
     layer("ChangeExport", imports: ["Driver", "DataModel", "Primitives"]),
     program(
         "martlet",
         imports: [
             "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench",
             "Shell", "Nodetool",
-            "DevelopmentCluster", "TableFiles", "S3Host", "ChangeExport", "KafkaHost", "CQL",
+            "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport", "KafkaHost", "CQL",
             "YAML", "Environment", "Primitives", arguments, logging,
         ] + (omitsTLS ? [] : ["TLSHost"]), omitsTLS ? [.define("WITHOUT_TLS")] : []),
     // Simulates whole clusters from a seed. It is not shipped.
@@ -312,14 +312,14 @@ let testTargets: [Target] = [
     tests(
         "CassandraFilesTests",
         imports: [
-            "TableFiles", "CassandraFiles", "Storage", "SimulatedHost", "SystemHost", "Environment", "DataModel",
+            "SSTableTools", "CassandraFiles", "Storage", "SimulatedHost", "SystemHost", "Environment", "DataModel",
             "Primitives", "CZstd",
         ],
         excluding: ["Resources"]),
     tests(
-        "TableFilesTests",
+        "SSTableToolsTests",
         imports: [
-            "CassandraFilesTests", "TableFiles", "CassandraFiles", "Storage", "SimulatedHost", "Environment",
+            "CassandraFilesTests", "SSTableTools", "CassandraFiles", "Storage", "SimulatedHost", "Environment",
             "DataModel", "Primitives",
         ]),
     tests("ClusterTests", imports: ["Cluster", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
@@ -356,21 +356,21 @@ let testTargets: [Target] = [
         imports: ["ChangeExport", "Driver", "Simulation", "SimulatedHost", "CQL", "Environment", "DataModel"]),
     tests("BenchTests", imports: ["LoadGeneration", "Driver", "Bench", "CQL", "DataModel", "Primitives", histogram]),
     tests(
-        "AdministrationTests",
-        imports: ["Administration", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+        "AdminProtocolTests",
+        imports: ["AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
         "NodetoolTests",
-        imports: ["Nodetool", "Administration", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+        imports: ["Nodetool", "AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
         "DevelopmentClusterTests",
         imports: [
-            "DevelopmentCluster", "Administration", "SimulatedHost", "Driver", "Environment", "DataModel",
+            "DevelopmentCluster", "AdminProtocol", "SimulatedHost", "Driver", "Environment", "DataModel",
             "Primitives",
         ]),
     tests(
         "ServerTests",
         imports: [
-            "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService", "Administration",
+            "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService", "AdminProtocol",
             "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
             "NativeTransport", "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel",
             "Primitives", logging,

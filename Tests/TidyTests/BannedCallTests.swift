@@ -48,7 +48,7 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             instead: "apply mutations through ReplicaShard.write, which checks them",
             allowed: [
                 "Sources/Distributed/Coordination/Replica/ReplicaShard.swift",
-                "Sources/Distributed/Coordination/Capture/ChangeCapture.swift",
+                "Sources/Distributed/Coordination/ChangeFeeds/ChangeCapture.swift",
             ]),
         BannedCall(
             needle: "write(", pattern: #"\bchanges\??\.write\(.*\bwith:"#,

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 package import NodeCore
 
 /// The users of the admin port, from the file named by `admin_password_file`.

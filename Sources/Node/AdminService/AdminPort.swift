@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 package import CQL
 package import Coordination
 package import Environment

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 package import DataModel
 import Environment
 import NodeCore

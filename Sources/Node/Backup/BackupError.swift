@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 import Cluster
 package import DataModel
 import Environment

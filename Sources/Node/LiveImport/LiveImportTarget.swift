@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 import AntiEntropy
 import CQL
 package import CassandraFiles
@@ -12,7 +12,7 @@ package import Primitives
 import Query
 package import Storage
 import Synchronization
-import TableFiles
+import SSTableTools
 import Views
 
 /// The running node's cluster, as the target of an import.

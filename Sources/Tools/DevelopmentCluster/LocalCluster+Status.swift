@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 package import DataModel
 
 /// The state of a cluster's nodes, as shown to the user.

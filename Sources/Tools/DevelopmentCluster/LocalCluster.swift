@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 package import Driver
 package import Environment

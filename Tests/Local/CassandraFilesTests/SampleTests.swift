@@ -2,7 +2,7 @@ import CassandraFiles
 import DataModel
 import Environment
 import Primitives
-import TableFiles
+import SSTableTools
 import Testing
 
 /// Every value, write time and expiry in the samples, against what the node that wrote them answered.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import Synchronization
 
 /// The progress of `nodetool drain`, which stops serving without stopping the process.

@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 package import Archiving
 package import DataModel
 import Storage

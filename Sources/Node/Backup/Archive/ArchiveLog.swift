@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import Archiving
 import DataModel
 import Primitives

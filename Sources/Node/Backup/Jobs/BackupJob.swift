@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 package import Cluster
 package import DataModel
 package import Primitives

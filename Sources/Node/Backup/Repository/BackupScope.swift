@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 package import DataModel
 
 /// What is backed up or restored.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 package import Cluster
 package import DataModel
 import Primitives

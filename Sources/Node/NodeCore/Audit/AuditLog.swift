@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 import CQL
 package import Environment
 import Logging

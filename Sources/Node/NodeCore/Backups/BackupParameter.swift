@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import CQL
 
 /// The parameters of the admin port's backup routes, other than the options of statements.

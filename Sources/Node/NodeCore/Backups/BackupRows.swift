@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import Backup
 import CQL
 package import DataModel

@@ -1,6 +1,6 @@
 import AntiEntropy
 import Backup
-import Changes
+import ChangeFeeds
 import Cluster
 import Coordination
 import DataModel

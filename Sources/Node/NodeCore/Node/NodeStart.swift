@@ -1,7 +1,7 @@
 import AntiEntropy
 import Backup
 import CQL
-import Changes
+import ChangeFeeds
 import Cluster
 import Coordination
 import DataModel

@@ -1,5 +1,5 @@
 import AntiEntropy
-import Changes
+import ChangeFeeds
 import Cluster
 import Coordination
 import DataModel

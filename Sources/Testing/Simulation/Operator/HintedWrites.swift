@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 import Primitives
 

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Cluster-wide backup and restore. The node parses and checks all options, as it does for the statements.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Commands for CIDR groups: the named address ranges in a role's `ACCESS FROM CIDRS`.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Guardrails and rate limits, with the arguments and the output of Cassandra's commands.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Commands that add, remove and move nodes.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Commands that flush, compact, verify and rewrite SSTables, and that manage such operations.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Commands that show statistics of tables, requests, compactions and clients.

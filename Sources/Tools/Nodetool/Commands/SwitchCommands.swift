@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Commands that enable and disable features at run time.

@@ -1,4 +1,4 @@
-package import Administration
+package import AdminProtocol
 import Primitives
 
 /// A parsed nodetool command line.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 package import DataModel
 
 /// A nodetool command: one of Cassandra's, with the same meaning, or a Martlet extension.

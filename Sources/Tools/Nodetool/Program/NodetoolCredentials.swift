@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Provides credentials that the command line lacks, from the environment or from a terminal prompt.
 package struct NodetoolCredentials: Sendable {

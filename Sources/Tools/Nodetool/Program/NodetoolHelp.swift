@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// The help text of nodetool.
 enum NodetoolHelp {

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import Synchronization
 
 /// Shows the progress of one command, and never repeats a line.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Formats the output of `describecluster` as Cassandra does.
 enum ClusterText {

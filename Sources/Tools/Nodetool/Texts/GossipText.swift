@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Formats the output of `gossipinfo` and `failuredetector` as Cassandra does.
 enum GossipText {

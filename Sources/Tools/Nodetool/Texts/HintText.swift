@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Formats the output of `statushandoff` and `listpendinghints` as Cassandra does.

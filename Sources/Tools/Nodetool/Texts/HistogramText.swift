@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Formats the output of `tablehistograms` and `proxyhistograms` as Cassandra does.

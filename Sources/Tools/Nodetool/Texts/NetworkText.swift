@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Formats the internode message statistics of `netstats` as Cassandra does.

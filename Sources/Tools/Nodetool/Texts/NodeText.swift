@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Formats the output of `info` and `version` as Cassandra does.
 enum NodeText {

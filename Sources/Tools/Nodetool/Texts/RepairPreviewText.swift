@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// The tables, nodes, ranges and sample keys in which a preview has found differences.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// The output of `repair --status`: one screen, or a line for each range.

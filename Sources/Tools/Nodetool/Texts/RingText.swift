@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Formats the output of `status` and `ring` as Cassandra does, because scripts parse it.
 enum RingText {

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import DataModel
 
 /// Formats the streams in `netstats` as Cassandra does.

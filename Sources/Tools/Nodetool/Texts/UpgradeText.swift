@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 
 /// Formats the upgrade status: the nodes, the format being written, what blocks the upgrade, and rollback safety.
 enum UpgradeText {

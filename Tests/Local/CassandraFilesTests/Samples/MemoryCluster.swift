@@ -2,7 +2,7 @@ import CassandraFiles
 import DataModel
 import Primitives
 import Synchronization
-import TableFiles
+import SSTableTools
 import Testing
 
 /// A cluster that keeps what is written to it as one replica would.

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import Driver
 import Environment
 import NodeCore

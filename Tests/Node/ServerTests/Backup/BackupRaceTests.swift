@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import AntiEntropy
 import CQL
 import Cluster

@@ -1,4 +1,4 @@
-import Administration
+import AdminProtocol
 import CQL
 import DataModel
 import Driver

@@ -1,0 +1,35 @@
+import AdminProtocol
+import Cluster
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+
+extension Node.Parts {
+    private static let fillingPollInterval: Duration = .milliseconds(250)
+
+    /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
+    /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
+    func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
+        while let present = metadata.current, let node = await fillingMember(of: keyspaces, in: present) {
+            if operation.isStopRequested { throw CancellationError() }
+            operation.note(
+                "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
+                    + "If they have no source, nodetool scrub --accept-loss there ends the wait")
+            try await host.time.sleep(for: Node.Parts.fillingPollInterval)
+        }
+    }
+
+    private func fillingMember(of keyspaces: [String], in present: ClusterMetadata) async -> Member? {
+        let members: [Member] = present.members.filter { $0.state != .left }
+        guard members.allSatisfy({ gossip.liveness.isAlive($0.id) }) else { return nil }
+        var conditions: [NodeID: NodeHealth] = [:]
+        for endpoint in await gossip.endpoints() {
+            conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
+        }
+        return members.first { member in
+            guard let condition = conditions[member.id], condition.isFilling else { return false }
+            return keyspaces.contains { condition.isIncomplete(keyspace: $0) }
+        }
+    }
+}

@@ -1,0 +1,95 @@
+import AdminProtocol
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+
+/// Reports and controls hinted handoff.
+struct HintRoutes: HandoffControl {
+    private let source: PartsSource<any HintParts>
+    private let settings: SettingRoutes
+
+    init(_ lifecycle: NodeLifecycle, settings: SettingRoutes) {
+        self.source = PartsSource(lifecycle) { $0 }
+        self.settings = settings
+    }
+
+    var routes: [AdminRoute] {
+        [
+            .change("/hints/pause") { (_) throws(AdminFailure) in
+                await (try self.source.current()).parts.delivery.pause()
+            },
+            .change("/hints/resume") { (_) throws(AdminFailure) in
+                await (try self.source.current()).parts.delivery.resume()
+            },
+            .get("/hints/delivery") { (_) throws(AdminFailure) in
+                .record(["paused": .boolean(await (try self.source.current()).parts.delivery.isDeliveryPaused())])
+            },
+            .change("/hints/datacenter") { (request) throws(AdminFailure) in
+                let (parts, metadata) = try self.source.current()
+                guard let name = request.parameter("name"), let isEnabled = try request.boolean("enabled") else {
+                    throw .invalid("The parameters name and enabled are required.")
+                }
+                guard metadata.members.contains(where: { $0.datacenter == name }) else {
+                    throw .invalid("There is no datacenter \(name).")
+                }
+                await parts.hints.setEnabled(isEnabled, datacenter: name)
+            },
+        ]
+    }
+
+    func handoff() async throws(AdminFailure) -> HandoffReport {
+        let switches = try await source.current().parts.hints.handoffStatus()
+        return HandoffReport(isEnabled: switches.isEnabled, disabledDatacenters: switches.disabledDatacenters)
+    }
+
+    func setHandoff(enabled: Bool) async throws(AdminFailure) {
+        _ = try await settings.change("hinted_handoff_enabled", String(enabled))
+    }
+
+    func pendingHints() async throws(AdminFailure) -> PendingHintsReport {
+        let (parts, metadata) = try source.current()
+        // The newest hints are in memory, and are counted only once flushed.
+        await parts.hints.flush()
+        let backlog: [HintStore.Backlog] = await parts.hints.backlog()
+        return PendingHintsReport(
+            targets: backlog.map { waiting in
+                let member: Member? = metadata.member(waiting.target)
+                return PendingHintsReport.Target(
+                    id: waiting.target.description, endpoint: member.map { Endpoint($0.internode) },
+                    datacenter: member?.datacenter, rack: member?.rack,
+                    isUp: parts.gossip.liveness.isAlive(waiting.target), fileCount: waiting.fileCount,
+                    byteCount: waiting.byteCount, oldestMicroseconds: waiting.oldestMicroseconds.map { Int($0) },
+                    newestMicroseconds: waiting.newestMicroseconds.map { Int($0) })
+            })
+    }
+
+    func truncateHints(of node: String?) async throws(AdminFailure) {
+        let (parts, metadata) = try source.current()
+        // The ranges of the hints are not looked up, so mark all ranges for early verification.
+        if await !parts.hints.backlog().isEmpty { parts.repair.missed.noteEverything() }
+        guard let node else { return await parts.hints.truncate() }
+        // A node that has left may still have hints here, and may be known only by its ID.
+        let named: [Member] = metadata.members.filter { member in
+            member.id.description == node || member.internode.hostText == node || member.internode.description == node
+        }
+        // A replacement may have the address of a node that has left.
+        let member: Member? = named.first { $0.state != .left } ?? named.first
+        guard let target = member?.id ?? UUID(text: node).map({ NodeID($0) }) else {
+            throw .invalid("There is no node \(node).")
+        }
+        await parts.hints.truncate(target)
+    }
+}
+
+/// The parts of a node that `HintRoutes` uses.
+protocol HintParts: Sendable {
+    var gossip: GossipLoop { get }
+    var hints: HintStore { get }
+    var delivery: HintDelivery { get }
+    var repair: NodeRepair { get }
+}
+
+extension Node.Parts: HintParts {}

@@ -1,0 +1,170 @@
+import AdminProtocol
+import AntiEntropy
+import Backup
+import CQL
+import CassandraFiles
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import LiveImport
+import NodeCore
+import Primitives
+import Query
+import Storage
+import Synchronization
+import SSTableTools
+import Views
+
+/// Imports SSTables. Those of a snapshot of this cluster are linked as they are. Cassandra's, and those imported
+/// without naming a table, are written row by row.
+struct ImportRoutes: Sendable {
+    private let source: PartsSource<any ImportParts>
+    private let operations: Operations
+    private let draining: DrainState
+
+    init(_ lifecycle: NodeLifecycle, operations: Operations, draining: DrainState) {
+        self.source = PartsSource(lifecycle) { $0 }
+        self.operations = operations
+        self.draining = draining
+    }
+
+    var routes: [AdminRoute] {
+        [.work("/import") { (request) throws(AdminFailure) in try self.importFiles(request) }]
+    }
+
+    private func importFiles(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+        let parts: any ImportParts = try source.current().parts
+        try request.refuseParameters(except: "keyspace", "table", "directory", "no_verify")
+        try request.refuseEmpty("keyspace", "table")
+        let namesNone: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
+        let wanted: TableDefinition? = namesNone ? nil : try source.chosenTable(request)
+        if let wanted, wanted.isView {
+            throw .invalid("\(wanted.keyspace).\(wanted.name) is a materialized view. Import its base table instead.")
+        }
+        if wanted?.isChangeLog == true { throw .invalid("A change log cannot be imported. Name its base table.") }
+        let paths: [String] = request.parameters("directory")
+        if paths.isEmpty { throw .invalid("The parameter directory is required.") }
+        let verifies: Bool = !request.flag("no_verify")
+        return operations.begin("import") { operation in
+            try await requireOpenArchive(parts)
+            let folders: [SSTableFolder] = try await FolderSearch.folders(
+                paths, on: parts.host.disk, withEmptyTables: true)
+            operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
+            // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
+            if let wanted, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(wanted.id),
+                let replicas = parts.settledReplicas(of: wanted)
+            {
+                for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
+                let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
+                let start: UInt64 = parts.host.time.monotonicNanoseconds
+                try await ImportRoutes.link(files, into: wanted, verifies: verifies, parts)
+                try await requireOpenArchive(parts)
+                guard parts.settledReplicas(of: wanted) == replicas else {
+                    throw AdminFailure.unavailable(
+                        "The ring changed during the import, so new replicas may lack rows. Import again.")
+                }
+                var warnings: [String] = try await parts.backups.archiver.confirmImport(into: wanted, since: start)
+                if let warning = ImportRoutes.warning(for: wanted, parts) { warnings.append(warning) }
+                return .record([
+                    "files": .integer(files.count),
+                    "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
+                ])
+            }
+            var progress = TableImport.Progress()
+            progress.note = { operation.note($0) }
+            progress.count = { operation.note(done: $0, of: $1) }
+            progress.isStopRequested = { operation.isStopRequested }
+            let work = TableImport(
+                to: LiveImportTarget(parts), from: parts.host.disk, nowSeconds: parts.host.time.wallSeconds,
+                into: wanted, verifies: verifies, progress: progress
+            )
+            let report: JSONValue = try ImportRoutes.report(try await work.run(folders))
+            try await requireOpenArchive(parts)
+            return report
+        }
+    }
+
+    /// A drain ends continuous archiving, so AS OF would not know of a later import.
+    private func requireOpenArchive(_ parts: any ImportParts) async throws(AdminFailure) {
+        if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseOnceBegun() }
+    }
+
+    /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
+    private static func warning(for table: TableDefinition, _ parts: any ImportParts) -> String? {
+        guard let metadata = parts.metadata.current, let owned = parts.ring.owned(in: metadata)[table.keyspace],
+            !owned.contains(TokenRanges.wholeRing)
+        else { return nil }
+        return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
+            + "changed since the snapshot, import the snapshots of all nodes here, or run 'nodetool import DIRECTORY'."
+    }
+
+    /// Adds SSTables to this node as they are.
+    private static func link(
+        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool, _ parts: any ImportParts
+    ) async throws {
+        let hold: ImportHold = parts.importHold(of: table.id)
+        try await hold.begin()
+        do {
+            try await parts.engine.importFiles(
+                files.map(\.path), tokens: files.map(\.tokens), into: table.id, verifies: verifies
+            ).requireLive()
+        } catch {
+            await ImportHold.end([hold])
+            throw error
+        }
+        await ImportHold.end([hold])
+        if parts.hasFeed(table.id) {
+            throw AdminFailure.unavailable("A change feed began during the import, and lacks its rows. Import again.")
+        }
+    }
+
+    /// - Throws: if any table failed, with the reasons and a list of what was imported.
+    private static func report(_ all: [TableImport.Outcome]) throws(AdminFailure) -> JSONValue {
+        let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
+        let good: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
+        let warnings: [String] = all.compactMap(\.warning)
+        guard good.count == outcomes.count else {
+            let done: [String] = good.map { outcome in
+                "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "
+                    + "\(outcome.counts.partitions) partitions, from \(outcome.folder)."
+            }
+            throw .unavailable(
+                "\(outcomes.count - good.count) of \(outcomes.count) tables were not imported"
+                    + (good.isEmpty ? "" : ", the others were") + ". "
+                    + (failures(outcomes) + done + warnings).joined(separator: "\n"))
+        }
+        return .record([
+            "files": .integer(outcomes.reduce(0) { $0 + $1.fileCount }),
+            "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
+            "tables": .array(
+                outcomes.map { outcome in
+                    .record([
+                        "table": .optional(outcome.table), "files": .integer(outcome.fileCount),
+                        "partitions": .integer(outcome.counts.partitions), "rows": .integer(outcome.counts.rows),
+                        "tombstones": .integer(outcome.counts.tombstones), "directory": .string(outcome.folder),
+                    ])
+                }),
+        ])
+    }
+
+    /// Describes the failures, grouping the tables that failed for the same reason.
+    private static func failures(_ outcomes: [TableImport.Outcome]) -> [String] {
+        var reasons: [String] = []
+        var tables: [String: [String]] = [:]
+        for outcome in outcomes {
+            guard let failure = outcome.failure else { continue }
+            let end: String = failure.hasSuffix(".") || failure.hasSuffix(";") ? "" : "."
+            let began: String =
+                outcome.counts.partitions > 0 ? " It was partly imported; importing it again is safe." : ""
+            let reason: String = failure + end + began
+            if tables[reason] == nil { reasons.append(reason) }
+            tables[reason, default: []].append(outcome.table.map { "\($0) (\(outcome.folder))" } ?? outcome.folder)
+        }
+        return reasons.map { reason in
+            let named: [String] = tables[reason] ?? []
+            let rest: String = named.count > 3 ? " and \(named.count - 3) more" : ""
+            return "\(named.prefix(3).joined(separator: ", "))\(rest): \(reason)"
+        }
+    }
+}

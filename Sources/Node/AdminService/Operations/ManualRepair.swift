@@ -1,0 +1,151 @@
+import AdminProtocol
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+import Storage
+
+/// Runs one repair requested by an operator: plans it, starts its job, and reports and saves its progress.
+struct ManualRepair: Sendable {
+    private static let pollInterval: Duration = .milliseconds(250)
+    /// Checkpoints are two seconds apart, and further if they are large.
+    private static let pollsPerCheckpoint: Int = 8
+    private static let checkpointRangesPerPoll: Int = 2_000
+
+    let options: RepairOptions
+    let parts: any RepairParts
+    private let coordinator: RepairCoordinator
+    private let keyspaces: [String]
+    private let tableIDs: Set<UUID>
+
+    /// - Throws: `.invalid` for invalid options, so that they are rejected before any waiting.
+    init(
+        _ options: RepairOptions, _ tables: [RepairTable], _ parts: any RepairParts, _ coordinator: RepairCoordinator
+    ) throws(AdminFailure) {
+        self.options = options
+        self.parts = parts
+        self.coordinator = coordinator
+        self.keyspaces = Set(tables.map(\.keyspace)).sorted()
+        self.tableIDs = Set(tables.map(\.id))
+        _ = try plan()
+    }
+
+    /// Runs a repair that cannot be resumed.
+    func run(_ operation: Operation) async throws -> JSONValue {
+        let job: RepairJob = try await start(operation, after: nil)
+        while try await poll(at: job, operation) {}
+        return try await result(job.report, operation, advice: nil)
+    }
+
+    /// Runs the remainder of a cluster repair, and keeps its checkpoint up to date.
+    func run(_ operation: Operation, from first: RepairCheckpoint, in slot: ClusterRepairSlot) async throws -> JSONValue
+    {
+        var checkpoint: RepairCheckpoint = first
+        checkpoint.rangeCount = try plan().targets.count
+        try await slot.save(checkpoint, parts)
+        let job: RepairJob = try await start(operation, after: first.progress)
+        // If a checkpoint fails, so does the operation, and the job must not outlive it.
+        defer { job.cancel() }
+        var lookCount: Int = 0
+        var isRunning: Bool = true
+        while isRunning {
+            isRunning = try await poll(at: job, operation)
+            let report: RepairReport = job.report
+            lookCount += 1
+            let gap: Int =
+                ManualRepair.pollsPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerPoll
+            if isRunning, lookCount < gap || report.doneRangeCount == checkpoint.doneRangeCount { continue }
+            lookCount = 0
+            (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
+            checkpoint.progress = job.progress
+            try await slot.save(report.state == .completed ? nil : checkpoint, parts)
+        }
+        return try await result(
+            job.report, operation, advice: "Fix the cause, then run 'nodetool repair --resume' on this node.")
+    }
+
+    private func plan() throws(AdminFailure) -> RepairPlan {
+        guard let topology = parts.repair.topology() else { throw .unavailable("The node is starting.") }
+        let tables: [RepairTable] = parts.repair.tables().filter { tableIDs.contains($0.id) }
+        let liveness: Liveness = parts.gossip.liveness
+        do throws(RepairRefusal) {
+            return try RepairPlan(options, tables: tables, topology: topology, local: NodeID(parts.local.hostID)) {
+                liveness.isAlive($0)
+            }
+        } catch { throw .invalid(error.description) }
+    }
+
+    /// Waits until no ALTER KEYSPACE is moving the tables' data, and then starts the repair job.
+    private func start(_ operation: Operation, after progress: RepairProgress?) async throws -> RepairJob {
+        while let metadata = parts.metadata.current,
+            let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
+        {
+            if operation.isStopRequested { throw CancellationError() }
+            operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
+            try await parts.host.time.sleep(for: ManualRepair.pollInterval)
+        }
+        try await parts.waitForNewRanges(of: keyspaces, operation)
+        let first: RepairPlan = try plan()
+        // Planning fails once a selected host or datacenter has left. Its ranges then fail under the old plan, by name.
+        let continuation: RepairContinuation? = progress.map {
+            RepairContinuation(after: $0, epoch: { parts.metadata.current?.epoch }, plan: { try? plan() })
+        }
+        let history: RepairHistory = parts.history(of: options)
+        let job: RepairJob = try coordinator.start(
+            options, first, continuation: continuation, ended: { await history.note($0) },
+            finished: { await history.finish($0) })
+        history.begin(job.report, first.remainder(after: progress ?? RepairProgress()))
+        operation.whenStopped { job.cancel() }
+        if operation.isStopRequested { job.cancel() }
+        return job
+    }
+
+    /// Reports the progress and sleeps briefly. Returns false once the job has finished.
+    private func poll(at job: RepairJob, _ operation: Operation) async throws -> Bool {
+        let report: RepairReport = job.report
+        guard report.state == .running else { return false }
+        ManualRepair.note(report, operation)
+        try await parts.host.time.sleep(for: ManualRepair.pollInterval)
+        return true
+    }
+
+    private func result(_ report: RepairReport, _ operation: Operation, advice: String?) async throws -> JSONValue {
+        // Persist the hashes, so that they need not be recomputed after a restart.
+        try await parts.engine.saveHashes()
+        ManualRepair.note(report, operation)
+        switch report.state {
+        case .cancelled: throw CancellationError()
+        case .failed:
+            throw AdminFailure.unavailable(ManualRepair.failureText(report) + (advice.map { "\n" + $0 } ?? ""))
+        case .completed, .running: return report.detailedJSON(parts.metadata.current)
+        }
+    }
+
+    private static func note(_ report: RepairReport, _ operation: Operation) {
+        operation.note(
+            done: report.doneRangeCount + report.failedRangeCount, of: report.rangeCount, unit: "ranges")
+        var text =
+            "\(report.id) \(Int(report.doneShare * 1_000)) \(report.counts.rowsCompared) \(report.counts.rowsStreamed) "
+            + "\(report.counts.bytesStreamed)"
+        if let left = report.remainingMilliseconds { text += " \(left)" }
+        operation.note(text)
+    }
+
+    private static func failureText(_ report: RepairReport) -> String {
+        var lines: [String] = [
+            "\(report.failedRangeCount) of \(report.rangeCount) ranges were not repaired (repair \(report.id)):"
+        ]
+        for obstacle in report.obstacles.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
+            let count: String = obstacle.rangeCount == 1 ? "1 range" : "\(obstacle.rangeCount) ranges"
+            lines.append("  \(obstacle.message): \(count) not repaired")
+        }
+        let hidden: Int = report.obstacles.count - 10
+        if hidden > 0 { lines.append("  and \(hidden) more reasons") }
+        if !report.findings.tables.isEmpty {
+            lines.append("Differences were found; 'nodetool repair_admin summarize \(report.id)' shows them.")
+        }
+        return lines.joined(separator: "\n")
+    }
+}

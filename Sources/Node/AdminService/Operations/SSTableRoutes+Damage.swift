@@ -1,0 +1,105 @@
+import AdminProtocol
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+import Query
+import Storage
+
+/// Corrupt SSTables: listing them, the status of background verification, and scrubbing.
+extension SSTableRoutes {
+    func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+        let parts: any SSTableRouteParts = try source.current().parts
+        let (engine, mender): (StorageEngine, RangeHealer) = (parts.engine, parts.healer)
+        try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")
+        try request.refuseEmpty("keyspace", "keyspaces", "table", "tables")
+        let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
+        let snapshotName: String? =
+            request.flag("no_snapshot") ? nil : "pre-scrub-\(time.wallMicroseconds / 1_000)"
+        let acceptsLoss: Bool = request.flag("accept_loss")
+        return operations.begin("scrub") { operation in
+            if let snapshotName {
+                operation.note("snapshot \(snapshotName)")
+                try await engine.snapshot(named: snapshotName, tables: tables.map(\.id))
+            }
+            SSTableRoutes.follow(tables, of: engine, operation)
+            var count = 0
+            var damaged: [JSONValue] = []
+            var waits: [String] = []
+            for table in tables {
+                if operation.isStopRequested { throw CancellationError() }
+                operation.note("\(table.keyspace).\(table.name)")
+                let outcome: ScrubOutcome = try await engine.scrub(table: table.id) {
+                    await mender.healNow($0, acceptsLoss: acceptsLoss)
+                }
+                count += outcome.fileCount
+                damaged += outcome.corrupt.map { SSTableRoutes.record($0) }
+                for found in outcome.corrupt {
+                    guard case .pending(let reason) = found.fate else { continue }
+                    let sentence: String = "\(found.file.name) is still incomplete: \(reason)."
+                    if !waits.contains(sentence) { waits.append(sentence) }
+                }
+            }
+            guard waits.isEmpty else { throw AdminFailure.unavailable(waits.joined(separator: " ")) }
+            return .record([
+                "files": .integer(count), "snapshot": .optional(snapshotName), "damaged": .array(damaged),
+            ])
+        }
+    }
+
+    /// Reports what a scrub recovered from an SSTable, and what was lost.
+    private static func record(_ found: ScrubOutcome.Finding) -> JSONValue {
+        let fate: (name: String, reason: String?) =
+            switch found.fate {
+            case .nothingLost: ("nothing_lost", nil)
+            case .healed: ("mended", nil)
+            case .pending(let reason): ("waits", reason)
+            case .accepted: ("accepted", nil)
+            case .lost: ("lost", nil)
+            case .lostWithDeletions: ("lost_with_deletions", nil)
+            }
+        return .object(
+            members(of: found.file) + [
+                .init(name: "outcome", value: .string(fate.name)),
+                .init(name: "waits_for", value: .optional(fate.reason)),
+                .init(name: "saved_partitions", value: .integer(found.savedPartitionCount)),
+                .init(name: "saved_rows", value: .integer(found.savedRowCount)),
+            ])
+    }
+
+    private static func members(of file: QuarantinedSSTable) -> [JSONValue.Member] {
+        let ranges: [JSONValue] = (file.lost?.runs ?? []).map { run in
+            .record([
+                "first_token": .string(String(run.lowerBound.value)),
+                "last_token": .string(String(run.upperBound.value)),
+            ])
+        }
+        return [
+            .init(name: "file", value: .string(file.path)), .init(name: "table", value: .string(file.name)),
+            .init(name: "reason", value: .string(StorageFailure.message(file.reason))),
+            .init(name: "lost", value: .array(ranges)),
+        ]
+    }
+
+    /// Reports the progress of background verification, and the SSTables that are currently corrupt.
+    func corruptionStatus() async throws(AdminFailure) -> JSONValue {
+        let parts: any SSTableRouteParts = try source.current().parts
+        let engine: StorageEngine = parts.engine
+        let patrol: ScrubProgress = try await withAdminFailure { try await engine.scrubProgress() }
+        let damaged: [JSONValue] = engine.health.setAside.map { file in
+            let state: String = file.lost == nil ? "being_read" : (file.lost?.isEmpty == true ? "whole" : "incomplete")
+            return .object(
+                SSTableRoutes.members(of: file) + [
+                    .init(name: "state", value: .string(state)),
+                    .init(name: "waits_for", value: .optional(parts.healer.waitReason(of: file))),
+                ])
+        }
+        return .record([
+            "window_seconds": .integer(Int(patrol.windowSeconds)), "read_bytes": .integer(patrol.doneByteCount),
+            "bytes": .integer(patrol.byteCount),
+            "all_read_since_ms": .optional(patrol.readSinceMicroseconds.map { Int($0 / 1_000) }),
+            "found": .integer(patrol.corruptionCount), "whole_again": .integer(engine.health.healedCount),
+            "damaged": .array(damaged),
+        ])
+    }
+}
