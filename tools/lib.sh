@@ -116,10 +116,10 @@ link_archives() {
 build_release() {
     local stamp="$release_folder/martlet.built" tls="$release_folder/with-tls"
     mkdir -p "$release_folder"
-    [ "${1:-}" != tls ] || [ -e "$tls" ] || { rm -f "$stamp" && touch "$tls"; }
     (
         # Several nodes may ask for TLS at the same time.
         flock 9
+        [ "${1:-}" != tls ] || [ -e "$tls" ] || { rm -f "$stamp" && touch "$tls"; }
         if [ -x "$release_binaries/martlet" ] && [ -e "$stamp" ] &&
             [ -z "$(find "$root/Sources" "$root/Package.swift" -newer "$stamp" -print -quit)" ]; then
             exit
@@ -129,6 +129,7 @@ build_release() {
         . "$root/tools/progress.sh"
         if [ -e "$tls" ]; then
             say "Building martlet with TLS"
+            unset MARTLET_WITHOUT_TLS
         else
             say "Building martlet without TLS, which is added on first use"
             export MARTLET_WITHOUT_TLS=1
@@ -150,7 +151,7 @@ checked_binaries="$checked_folder/debug"
 build_checked() {
     need_build_tools
     (cd "$root" && MARTLET_TEST_GATE=1 tidied swift build --scratch-path "$checked_folder" -debug-info-format none \
-        --disable-index-store -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
+        -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
 }
 
 # is_open PORT [ADDRESS]: whether something accepts connections there, by default at 127.0.0.1.

@@ -14,6 +14,7 @@ extension LocalCluster {
     func begin(
         _ nodes: [ClusterPlan.Node], of plan: ClusterPlan, within limit: Duration? = nil, replaces: Bool = false
     ) async throws(ClusterFailure) -> StartingNodes {
+        processes.prepare(settings: plan.settings)
         try await checkPorts(of: nodes, plan)
         var started: [StartedNode] = []
         for node in nodes {

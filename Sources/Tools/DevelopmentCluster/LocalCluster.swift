@@ -97,6 +97,7 @@ package struct LocalCluster: Sendable {
             plan = known
         } else {
             plan = wanted
+            processes.prepare(settings: plan.settings)
             try await store(plan)
         }
         var idle: [ClusterPlan.Node] = []
@@ -148,6 +149,7 @@ package struct LocalCluster: Sendable {
         _ = try await knownPlan()
         let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
             var plan: ClusterPlan = try await knownPlan()
+            processes.prepare(settings: plan.settings)
             let node: ClusterPlan.Node = try plan.add(to: datacenter)
             try await checkPorts(of: [node], plan)
             try await store(plan)

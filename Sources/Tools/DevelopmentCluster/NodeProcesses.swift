@@ -9,6 +9,9 @@ package struct ClusterFailure: Error, Equatable, Sendable, CustomStringConvertib
 
 /// The process control that a local cluster needs from the operating system.
 package protocol NodeProcesses: Sendable {
+    /// Makes the executable able to run nodes with these settings. It may restart the command, so call it before any
+    /// change that must not be made twice.
+    func prepare(settings: [String])
     /// Starts a node that outlives this process. Its output is appended to the log.
     func start(_ arguments: [String], log: String) throws(ClusterFailure) -> Int32
     /// Returns the executable and arguments of a process; nil if it does not exist or has exited.

@@ -81,8 +81,9 @@ struct ClusterFolder: ParsableArguments {
 private struct SystemProcesses: NodeProcesses {
     let program: String
 
+    func prepare(settings: [String]) { TLSSupport.require(forNodeSettings: settings) }
+
     func start(_ arguments: [String], log: String) throws(ClusterFailure) -> Int32 {
-        TLSSupport.prepare(forNode: arguments)
         do {
             return try LocalProcess.start(program, arguments, log: log)
         } catch { throw ClusterFailure("A node cannot be started: \(error).") }

@@ -21,6 +21,8 @@ private final class FakeProcesses: NodeProcesses {
 
     let state = Mutex(State())
 
+    func prepare(settings: [String]) {}
+
     func start(_ arguments: [String], log: String) throws(ClusterFailure) -> Int32 {
         state.withLock { state in
             state.next += 1
