@@ -172,7 +172,8 @@ final class EnginePeer: @unchecked Sendable {
 
     private func setKey(_ row: UInt64, isAbsent: Bool = false) {
         store(row, at: 0)
-        unsafe key.storeBytes(of: isAbsent ? 0x3131_3131_3131_3131 : 0x3030_3030_3030_3030, toByteOffset: 8, as: UInt64.self)
+        unsafe key.storeBytes(
+            of: isAbsent ? 0x3131_3131_3131_3131 : 0x3030_3030_3030_3030, toByteOffset: 8, as: UInt64.self)
     }
 
     private func store(_ number: UInt64, at offset: Int) {

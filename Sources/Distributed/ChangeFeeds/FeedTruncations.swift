@@ -49,7 +49,9 @@ struct FeedTruncations: Sendable {
         return {
             renewal.cancel()
             await renewal.wait()
-            let confirmedCount: Int? = try? await node.replica.run(on: 0) { _ in await requestStatus(members, opening).count }
+            let confirmedCount: Int? = try? await node.replica.run(on: 0) { _ in
+                await requestStatus(members, opening).count
+            }
             guard confirmedCount != members.count else { return }
             log.info(
                 "Some nodes did not confirm the end of a truncation; they resume writes within five seconds",
@@ -78,7 +80,8 @@ struct FeedTruncations: Sendable {
         let members: [NodeID] = members
         let first: [NodeID: FeedStatus] = await requestStatus(members, StatusRequest(log: table, base: base, time: 0))
         let newest: Int64 = first.values.map(\.newest).max() ?? 0
-        let second: [NodeID: FeedStatus] = await requestStatus(members, StatusRequest(log: table, base: base, time: newest))
+        let second: [NodeID: FeedStatus] = await requestStatus(
+            members, StatusRequest(log: table, base: base, time: newest))
         let silentCount: Int = members.count { first[$0] == nil || second[$0] == nil }
         if silentCount > 0 { warn(of: base, "\(silentCount) of \(members.count) nodes did not answer") }
         // A truncation has to work on a full disk.

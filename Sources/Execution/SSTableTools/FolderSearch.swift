@@ -236,7 +236,8 @@ package struct FolderSearch {
     }
 
     /// Rejects a partial copy of a snapshot, because a missing SSTable may have held tombstones for rows in the others.
-    private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(SSTableToolError) {
+    private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(SSTableToolError)
+    {
         let manifest: String = try await disk.text(of: "\(path)/\(name)")
         if manifest.contains(LinkedSnapshot.incompleteMark) {
             throw SSTableToolError(

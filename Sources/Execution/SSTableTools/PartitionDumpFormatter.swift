@@ -25,11 +25,13 @@ package struct PartitionDumpFormatter {
         }
         while let range = try mutation.nextRange() {
             for (name, bytes) in [("start", [UInt8](copying: range.start)), ("end", [UInt8](copying: range.end))] {
-                let bound: String = try self.bound(bytes, isStart: name == "start") + PartitionDumpFormatter.deletion(range.deletion)
+                let bound: String =
+                    try self.bound(bytes, isStart: name == "start") + PartitionDumpFormatter.deletion(range.deletion)
                 rows.append("{\"type\":\"range_tombstone_bound\",\"\(name)\":{\(bound)}}")
             }
         }
-        let partition: String = values.joined(separator: ",") + "]" + PartitionDumpFormatter.deletion(mutation.partitionDeletion)
+        let partition: String =
+            values.joined(separator: ",") + "]" + PartitionDumpFormatter.deletion(mutation.partitionDeletion)
         return "{\"partition\":{\"key\":[\(partition)},\"rows\":[\(rows.joined(separator: ","))]}"
     }
 
@@ -109,7 +111,9 @@ package struct PartitionDumpFormatter {
     private func cell(
         _ cell: Cell, _ body: [UInt8], _ marker: RowMarker?, _ written: [[UInt8]: [UInt8]]
     ) throws(DecodingError) -> String {
-        guard let column = cell.column == HiddenColumn.viewLiveness ? PartitionDumpFormatter.viewLiveness : columns[cell.column]
+        guard
+            let column = cell.column == HiddenColumn.viewLiveness
+                ? PartitionDumpFormatter.viewLiveness : columns[cell.column]
         else {
             return "{\"name\":null,\"column_id\":\(cell.column),\"tstamp\":\"\(cell.timestamp)\"}"
         }
@@ -132,7 +136,9 @@ package struct PartitionDumpFormatter {
         } else if column.type.kind == .set && isElement || cell.column == HiddenColumn.viewLiveness {
             text += ",\"value\":\"\""
         } else {
-            text += ",\"value\":" + (try PartitionDumpFormatter.value(body.slice(cell.valueOffset, cell.valueByteCount), type))
+            text +=
+                ",\"value\":"
+                + (try PartitionDumpFormatter.value(body.slice(cell.valueOffset, cell.valueByteCount), type))
         }
         if cell.timestamp != marker?.timestamp { text += ",\"tstamp\":\"\(cell.timestamp)\"" }
         if cell.isExpiring { text += expiry(cell.ttl, cell.seconds) }
@@ -152,7 +158,8 @@ package struct PartitionDumpFormatter {
             if let written { return part.json(of: written.span.bytes) }
             var reader = ByteReader(path.span.bytes)
             var value = ByteWriter()
-            _ = try ComparableDecoder.decode(&reader, form: ByteComparableEncoding(part), descending: false, into: &value)
+            _ = try ComparableDecoder.decode(
+                &reader, form: ByteComparableEncoding(part), descending: false, into: &value)
             return part.json(of: value.array().span.bytes)
         }
         switch type {

@@ -39,7 +39,8 @@ package struct SchemaText {
     ///   - path: the source of the text, for error messages.
     ///   - keyspace: the keyspace for unqualified names.
     ///   - columnTypes: supplies user-defined types. Cassandra 3 snapshots omit those inside collections and tuples.
-    package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = []) throws(SSTableToolError)
+    package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = [])
+        throws(SSTableToolError)
     {
         self.path = path
         let layout: String? = ViewStatementText.layout(inSnapshot: text)

@@ -71,7 +71,8 @@ package enum SnapshotColumns {
         }
     }
 
-    private static func mismatch(_ column: ColumnDefinition, _ table: TableDefinition, path: String) -> SSTableToolError {
+    private static func mismatch(_ column: ColumnDefinition, _ table: TableDefinition, path: String) -> SSTableToolError
+    {
         SSTableToolError(
             "The snapshot in \(path) has the column \(column.name) \(column.type.cqlName), which has another type or other "
                 + "fields in \(table.keyspace).\(table.name), or another order. Create the table and its types as in the "

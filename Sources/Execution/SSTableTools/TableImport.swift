@@ -219,7 +219,8 @@ package struct TableImport: Sendable {
     /// Rejects a table from a `schema.cql` above the table's directory if the directory is named after another table.
     /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it. The file may
     /// rename a table, as long as it does not merge several.
-    private func requireMatch(of found: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws {
+    private func requireMatch(of found: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws
+    {
         let table: TableDefinition = found.definition
         guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
             CassandraFolderName(path) != place, !place.hasID(of: table)

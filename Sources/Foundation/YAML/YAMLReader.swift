@@ -86,7 +86,8 @@ package struct YAMLReader {
             case .end: continue
             // An empty document after `---` is harmless.
             case .scalar(let value) where value == .scalar("", isPlain: true): continue
-            default: throw YAMLSyntaxError(line: documentLine, reason: "a second document begins, but only one is allowed")
+            default:
+                throw YAMLSyntaxError(line: documentLine, reason: "a second document begins, but only one is allowed")
             }
         }
     }
@@ -196,7 +197,8 @@ package struct YAMLReader {
                 line: last, reason: problem + "; check the indentation, and quote a value that contains a colon")
         }
         let isEarlier: Bool = !context.isEmpty && first < last
-        return YAMLSyntaxError(line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
+        return YAMLSyntaxError(
+            line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
     }
 
     private func fault(_ reason: String) -> YAMLSyntaxError { YAMLSyntaxError(line: line, reason: reason) }

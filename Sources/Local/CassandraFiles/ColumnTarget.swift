@@ -36,7 +36,8 @@ struct ColumnTarget: Sendable {
             case .counter: .counter
             case .list(let element, true): .list(ByteComparableEncoding(element))
             case .set(let element, true): .set(ByteComparableEncoding(element))
-            case .map(let key, let value, true): .map(key: ByteComparableEncoding(key), value: ByteComparableEncoding(value))
+            case .map(let key, let value, true):
+                .map(key: ByteComparableEncoding(key), value: ByteComparableEncoding(value))
             case .userDefined(_, true): .fields
             default: .value(ByteComparableEncoding(column.type))
             }

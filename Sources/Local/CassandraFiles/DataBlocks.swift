@@ -42,7 +42,8 @@ final class DataBlocks {
             let info: ChunkIndex = try await DataBlocks.info(offsets, infoPath, version)
             self.form = .compressed(info)
             self.contentByteCount = info.contentByteCount
-            self.numbers = PagedIntegerArray(offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
+            self.numbers = PagedIntegerArray(
+                offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
             return
         }
         guard !isCompressed else {
@@ -62,7 +63,8 @@ final class DataBlocks {
             throw .corrupt(path: sumsPath, offset: 0, part: .file, what: "the block size is missing")
         }
         self.form = .plain(blockByteCount: blockByteCount, isChecked: true)
-        self.numbers = PagedIntegerArray(sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
+        self.numbers = PagedIntegerArray(
+            sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
     }
 
     private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraFormat)

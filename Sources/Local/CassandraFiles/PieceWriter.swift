@@ -120,7 +120,8 @@ package struct PieceWriter: ~Copyable {
         var marker: RowMarker? = reader.marker
         if let seconds = marker?.expiresSeconds { marker?.expiresSeconds = max(seconds, graceStart) }
         var row = RowWriter(
-            marker: marker, baseTimestamp: reader.baseTimestamp, deletion: restartingGrace(reader.deletion), to: &writer)
+            marker: marker, baseTimestamp: reader.baseTimestamp, deletion: restartingGrace(reader.deletion), to: &writer
+        )
         while var cell = try reader.next() {
             cell.seconds = max(cell.seconds, graceStart)
             row.copy(cell, from: body, to: &writer)

@@ -54,7 +54,8 @@ package struct TableTranslation: Sendable {
             _ columns: [SerializationHeader.Column], _ own: [ColumnDefinition]
         ) throws(InvalidValue) -> [ColumnTarget] {
             try columns.map { column throws(InvalidValue) in
-                try TableTranslation.target(of: column, among: own, table, header.format, droppedAt: dropped[column.name])
+                try TableTranslation.target(
+                    of: column, among: own, table, header.format, droppedAt: dropped[column.name])
             }
         }
         self.statics = try targets(header.statics, isStaticRowTheRow ? table.regulars : table.statics)

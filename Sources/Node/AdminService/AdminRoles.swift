@@ -64,7 +64,8 @@ package final class AdminRoles: Sendable {
         }
         caller.role = role
         // Without an authorizer, only superusers are allowed.
-        let permissions: PermissionSet = actor.enforcesPermissions || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
+        let permissions: PermissionSet =
+            actor.enforcesPermissions || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
         let isAllowed: Bool =
             changes ? permissions.contains(.execute) : !permissions.isDisjoint(with: [.select, .describe, .execute])
         if isAllowed { return nil }

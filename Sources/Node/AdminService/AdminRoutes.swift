@@ -17,7 +17,8 @@ package struct AdminRoutes: Sendable {
     private let isForProbesOnly: Bool
 
     package init(_ node: any NodeAdministration, access: AdminAccess? = nil, roles: AdminRoles? = nil) {
-        self.init(node, AdminRoutes.commonRoutes(node) + node.routes, access: access, roles: roles, isForProbesOnly: false)
+        self.init(
+            node, AdminRoutes.commonRoutes(node) + node.routes, access: access, roles: roles, isForProbesOnly: false)
     }
 
     private init(
@@ -36,7 +37,9 @@ package struct AdminRoutes: Sendable {
     /// The read-only routes of the unauthenticated probe port, for monitors, load balancers and orchestrators.
     package static func probes(_ node: any NodeAdministration) -> AdminRoutes {
         let paths: Set<String> = ["/health", "/ready", "/stop", "/metrics"]
-        let known: [AdminRoute] = (commonRoutes(node) + node.routes).filter { $0.method == .get && paths.contains($0.path) }
+        let known: [AdminRoute] = (commonRoutes(node) + node.routes).filter {
+            $0.method == .get && paths.contains($0.path)
+        }
         return AdminRoutes(node, known, access: nil, isForProbesOnly: true)
     }
 

@@ -10,9 +10,9 @@ import Environment
 import NodeCore
 package import Primitives
 import Query
+import SSTableTools
 package import Storage
 import Synchronization
-import SSTableTools
 import Views
 
 /// The running node's cluster, as the target of an import.

@@ -81,7 +81,8 @@ package enum MetricsTables {
 
     /// Writes the metrics, calling `pause` after each family so that client requests can run.
     package static func write(
-        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: StorageMetricsSnapshot, pause: () async -> Void
+        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: StorageMetricsSnapshot,
+        pause: () async -> Void
     ) async {
         let families: [(name: StaticString, help: StaticString, kind: MetricsWriter.Kind, value: Value)] =
             gauges.map { ($0, $1, .gauge, $2) } + counters.map { ($0, $1, .counter, $2) }

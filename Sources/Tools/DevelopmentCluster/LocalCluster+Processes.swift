@@ -30,7 +30,8 @@ extension LocalCluster {
     func awaitExit(_ node: ClusterPlan.Node, _ process: NodeProcess, within patience: Duration) async -> Bool {
         let ended: Bool = await waitUntil(within: patience) {
             // An exiting process no longer shows its arguments, but still holds its ports.
-            processes.hasExited(process.processID) || processes.commandLine(of: process.processID) != nil && !runs(process)
+            processes.hasExited(process.processID)
+                || processes.commandLine(of: process.processID) != nil && !runs(process)
         }
         if ended { await nodeFolder(node).removeProcessFile() }
         return ended

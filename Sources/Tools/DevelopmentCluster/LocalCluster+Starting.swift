@@ -28,7 +28,8 @@ extension LocalCluster {
             let process = NodeProcess(processID: number, dataDirectory: place.dataDirectory)
             started.append(StartedNode(node: node, folder: place, process: process, logStart: logStart))
         }
-        return StartingNodes(plan: plan, nodes: started, limit: limit ?? (replaces ? timeouts.streaming : timeouts.start))
+        return StartingNodes(
+            plan: plan, nodes: started, limit: limit ?? (replaces ? timeouts.streaming : timeouts.start))
     }
 
     /// Waits until all started nodes respond to CQL and the running nodes see each other.
@@ -96,7 +97,8 @@ extension LocalCluster {
                 throw await failureWithLog("Node \(node.number) exited during startup.\(advice)", started)
             }
             guard host.time.monotonicNanoseconds < deadline, await pause() else {
-                throw await failureWithLog("Node \(node.number) does not accept CQL connections after \(limit).", started)
+                throw await failureWithLog(
+                    "Node \(node.number) does not accept CQL connections after \(limit).", started)
             }
         }
         logProgress("Node \(node.number) is listening on \(node.address):\(plan.ports.native).")

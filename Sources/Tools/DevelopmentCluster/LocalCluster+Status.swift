@@ -115,7 +115,8 @@ extension LocalCluster {
             nodes.append(
                 ClusterStatus.Node(
                     number: node.number, address: node.address, port: Int(plan.ports.native),
-                    datacenter: node.datacenter, rack: node.rack, process: process.map { Int($0.processID) }, state: state)
+                    datacenter: node.datacenter, rack: node.rack, process: process.map { Int($0.processID) },
+                    state: state)
             )
         }
         return ClusterStatus(nodes: nodes)

@@ -168,7 +168,8 @@ package struct LocalCluster: Sendable {
                 if !(await hasLeft(node, plan)) { try await decommission(node, plan) }
                 processes.terminate(process.processID)
                 guard await awaitExit(node, process, within: timeouts.stop) else {
-                    throw ClusterFailure("Node \(number) has left, but its process \(process.processID) has not exited.")
+                    throw ClusterFailure(
+                        "Node \(number) has left, but its process \(process.processID) has not exited.")
                 }
             } else {
                 guard try await isGone(node, plan) == true else {
@@ -246,7 +247,8 @@ package struct LocalCluster: Sendable {
         }
         if ending.isEmpty { return logProgress("No node is running.") }
         for (node, process) in ending where !(await awaitExit(node, process, within: timeouts.stop)) {
-            logProgress("Node \(node.number) did not exit and was killed; its acknowledged writes are in its commit log.")
+            logProgress(
+                "Node \(node.number) did not exit and was killed; its acknowledged writes are in its commit log.")
             try await end(node, process)
         }
         logProgress(ending.count == 1 ? "1 node has stopped." : "\(ending.count) nodes have stopped.")

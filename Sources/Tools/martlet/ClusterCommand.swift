@@ -51,7 +51,8 @@ struct ClusterFolder: ParsableArguments {
             throw ValidationError(
                 "--dir has an empty value, perhaps from an unset variable: give it a value, or omit it.")
         }
-        guard let start = dir.hasPrefix("/") ? "" : LocalProcess.workingDirectory, let program = LocalProcess.executablePath
+        guard let start = dir.hasPrefix("/") ? "" : LocalProcess.workingDirectory,
+            let program = LocalProcess.executablePath
         else { throw ValidationError("The working directory no longer exists.") }
         let folder: String = dir.hasPrefix("/") ? dir : "\(start)/\(dir)"
         ProcessResources.raiseOpenFileLimit()

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Environment
-import SystemHost
 import SSTableTools
+import SystemHost
 
 /// `martlet sstable`: inspects SSTables of Martlet and Cassandra offline, and imports them into a cluster.
 struct SSTableCommand: AsyncParsableCommand {

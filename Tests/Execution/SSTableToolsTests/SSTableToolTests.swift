@@ -2,9 +2,9 @@ import CassandraFiles
 import DataModel
 import Environment
 import Primitives
+import SSTableTools
 import Storage
 import Synchronization
-import SSTableTools
 import Testing
 
 @testable import CassandraFilesTests

@@ -12,7 +12,9 @@ import Testing
 
     @Test func theOneThatWasNotNeededForTheLongestTimeGoesFirst() {
         let cache = StatementCache()
-        for number in 0..<StatementCache.limit { cache.insert(statement("\(number)"), text: "\(number)", keyspace: nil) }
+        for number in 0..<StatementCache.limit {
+            cache.insert(statement("\(number)"), text: "\(number)", keyspace: nil)
+        }
         #expect(cache.find("0", keyspace: nil) != nil)
         cache.insert(statement("new"), text: "new", keyspace: nil)
         #expect(cache.count == StatementCache.limit)

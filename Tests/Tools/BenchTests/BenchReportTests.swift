@@ -11,7 +11,8 @@ import Testing
             workload: "read", settings: [(name: "connections", value: "8"), (name: "consistency", value: "ONE")],
             requestCount: requests, errorCount: failures.reduce(0) { $0 + $1.count }, missingCount: 0, backlog: 0,
             failures: failures, latencies: latencies,
-            used: ResourceUsage(elapsedNanoseconds: 2_000_000_000, serverNanoseconds: 3_000_000, clientNanoseconds: nil))
+            used: ResourceUsage(elapsedNanoseconds: 2_000_000_000, serverNanoseconds: 3_000_000, clientNanoseconds: nil)
+        )
     }
 
     @Test func ratesAreOfTheTimeThatWasTaken() {

@@ -51,7 +51,8 @@ private struct Run: Equatable, Sendable {
     private let world = SimulatedWorld(seed: 1)
 
     private func run(
-        _ arguments: String..., nearby: [NodetoolProgram.LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(),
+        _ arguments: String..., nearby: [NodetoolProgram.LocalAdminEndpoint] = [],
+        person: NodetoolCredentials = NodetoolCredentials(),
         isTerminal: Bool = true,
         answer: (@Sendable (HTTPRequest) -> [UInt8])? = nil
     ) throws -> Run {

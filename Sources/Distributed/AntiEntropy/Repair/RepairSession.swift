@@ -141,7 +141,8 @@ package final class RepairSession {
             place: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
             isPreview: manner.isPreview
         ).encoded()
-        let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) { (bytes) throws(DecodingError) in
+        let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) {
+            (bytes) throws(DecodingError) in
             try RepairMessage.Cut(decoding: bytes.span.bytes)
         }
         if extent == .table {
@@ -239,7 +240,8 @@ package final class RepairSession {
     }
 
     private func comparePage(_ request: [UInt8]) async throws(RepairFailure) -> RowComparison {
-        let pages: [RowHashPage] = try await requestAll(.repairUnits, allReplicas, request) { (bytes) throws(DecodingError) in
+        let pages: [RowHashPage] = try await requestAll(.repairUnits, allReplicas, request) {
+            (bytes) throws(DecodingError) in
             try RowHashPage(decoding: bytes.span.bytes)
         }
         return RowComparison(pages)

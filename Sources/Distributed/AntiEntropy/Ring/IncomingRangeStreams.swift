@@ -111,7 +111,8 @@ package actor IncomingRangeStreams {
         if plan.parts.isEmpty, reception.work == nil {
             return RangeFetchStatus(state: .waiting, held: held, words: change.advice(waitingFor: plan.missing))
         }
-        return RangeFetchStatus(state: reception.work == nil ? .waiting : .running, held: held, words: reception.waitReason)
+        return RangeFetchStatus(
+            state: reception.work == nil ? .waiting : .running, held: held, words: reception.waitReason)
     }
 
     /// Deletes the stale rows of all ranges that this node gains, whether or not they have a source.

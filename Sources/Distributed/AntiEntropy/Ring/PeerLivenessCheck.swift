@@ -51,7 +51,8 @@ package final class PeerLivenessCheck: Sendable {
             [parts, isAlive] other in
             do throws(MessageFailure) {
                 let answer: [UInt8] = try await parts.messenger.request(
-                    .hears, node.uuid.bytes + Array(keyspace.utf8), to: other, timeout: PeerLivenessCheck.responseTimeout)
+                    .hears, node.uuid.bytes + Array(keyspace.utf8), to: other,
+                    timeout: PeerLivenessCheck.responseTimeout)
                 return answer == [1]
             } catch { return !keyspace.isEmpty && isAlive(other) }
         }.confirmedTargets()

@@ -60,7 +60,8 @@ struct PendingWriteBarrier: Sendable {
             if node == local { return await isSettled(change, in: metadata) }
             do {
                 _ = try await messenger.request(
-                    .ringArrival, body, to: node, timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.margin)
+                    .ringArrival, body, to: node, timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.margin
+                )
                 return true
             } catch {
                 // The caller retries.

@@ -156,7 +156,8 @@ extension RingOperations {
         guard let metadata = parts.log.current else { return [] }
         var reports: [Report] = metadata.changes.map { change in
             Report(
-                change: change, isQueued: false, progress: progress[change.id], waitReason: words(for: change, in: metadata))
+                change: change, isQueued: false, progress: progress[change.id],
+                waitReason: words(for: change, in: metadata))
         }
         for target in metadata.queuedReplications {
             let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
@@ -181,7 +182,8 @@ extension RingOperations {
         for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
         where change.target == nil && metadata.change(change.id) == nil {
             reports.append(
-                Report(change: change, isQueued: true, progress: nil, waitReason: progress[change.id]?.waitReason ?? ""))
+                Report(change: change, isQueued: true, progress: nil, waitReason: progress[change.id]?.waitReason ?? "")
+            )
         }
         for change in requestedChanges where waitingToBegin[change.id] == nil {
             guard let keyspace = replicationsInProgress(in: metadata).first else { break }

@@ -26,7 +26,8 @@ final class StreamSession: @unchecked Sendable {
     private static let laneCountLimit = 4_096
 
     init(
-        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ past: StreamSourceState, now: UInt64
+        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ past: StreamSourceState,
+        now: UInt64
     ) {
         self.request = request
         self.peer = peer

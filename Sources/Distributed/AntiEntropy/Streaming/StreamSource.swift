@@ -235,7 +235,8 @@ package final class StreamSource: @unchecked Sendable {
         let before: Int = lane.rowCount
         let chunk: [UInt8]
         do {
-            chunk = try await lane.chunk(request, byteCount: (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount))
+            chunk = try await lane.chunk(
+                request, byteCount: (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount))
         } catch let error as StorageError {
             // The position of the lane's cursors is now undefined.
             session.forget(request.lane)

@@ -127,7 +127,11 @@ struct TablePull: Sendable {
                     for lane in lanes { lane.rewind() }
                     (past, missing) = (nil, ranges)
                 }
-                if past == nil { past = StreamSourceState(opened) } else { past?.add(StreamSourceState(opened), missing) }
+                if past == nil {
+                    past = StreamSourceState(opened)
+                } else {
+                    past?.add(StreamSourceState(opened), missing)
+                }
                 try await fetchDeletions(opened, session, into: ingest)
                 try await fetchFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
                 try await fetchRows(lanes, session, opened, into: ingest)

@@ -127,7 +127,9 @@ struct FeedQuorum {
         plan.readRule(level).shortage(alive: positions) ?? plan.writeRule(level).shortage(alive: positions)
     }
 
-    private func check(_ part: Part, _ answers: [NodeID: ChangeReadResponse], _ failures: [NodeID: ReplicaFailure], from: Int64)
+    private func check(
+        _ part: Part, _ answers: [NodeID: ChangeReadResponse], _ failures: [NodeID: ReplicaFailure], from: Int64
+    )
         throws
     {
         let plan: ReplicaPlan = part.plan

@@ -31,7 +31,9 @@ struct ChangePublisher {
                 on: shard.replica.store.loop
             ).compactMapValues { try? $0.get() }
             let stored: UInt64 = plan.positions { answers[$0] == [] }
-            let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (plan.writeRule(.quorum), plan.writeRule(.localQuorum))
+            let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (
+                plan.writeRule(.quorum), plan.writeRule(.localQuorum)
+            )
             if [global, local].allSatisfy({ $0.isMet(by: stored) || !$0.isMet(by: targets) }) {
                 if global.isMet(by: stored) { return .quorum }
                 return local.isMet(by: stored) ? .localQuorum : nil

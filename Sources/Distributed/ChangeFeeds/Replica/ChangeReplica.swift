@@ -109,7 +109,8 @@ struct ChangeReplica: Sendable {
         return answer
     }
 
-    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ChangeReadResponse
+    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws
+        -> ChangeReadResponse
     {
         let store: ShardStore = shard.replica.store
         guard let log = store.table(request.log), log.writeStages.contains(.feed) else {

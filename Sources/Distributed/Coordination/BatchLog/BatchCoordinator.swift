@@ -41,7 +41,8 @@ package final class BatchCoordinator: @unchecked Sendable {
             return
         }
         try check(batch, level)
-        let (id, keepers): (UUID, [NodeID]) = try await writeToBatchlog(batch, level, ticket, timeoutMilliseconds, trace)
+        let (id, keepers): (UUID, [NodeID]) = try await writeToBatchlog(
+            batch, level, ticket, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
@@ -162,7 +163,8 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     private func begin(
-        _ batch: StoredBatch, at node: NodeID, _ gather: BatchlogResponseCollector, _ milliseconds: UInt32, _ trace: RequestTrace?
+        _ batch: StoredBatch, at node: NodeID, _ gather: BatchlogResponseCollector, _ milliseconds: UInt32,
+        _ trace: RequestTrace?
     ) -> Bool {
         if node == view.local {
             let log: BatchLog = self.log

@@ -103,7 +103,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// - Throws: `.unavailable` if too few replicas accept writes.
-    private func attainableRule(_ plan: ReplicaPlan, _ level: Consistency) throws(CoordinationFailure) -> ConsistencyRequirement {
+    private func attainableRule(_ plan: ReplicaPlan, _ level: Consistency) throws(CoordinationFailure)
+        -> ConsistencyRequirement
+    {
         let rule: ConsistencyRequirement = plan.writeRule(level)
         if let shortage = rule.shortage(alive: view.writable(of: plan)) {
             throw .unavailable(level, required: shortage.required, alive: shortage.alive)
@@ -199,7 +201,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     ) {
         if !locks.enterIfFree(deltas.token) {
             let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
-            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.timeoutFailure }
+            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else {
+                throw outcome.timeoutFailure
+            }
         }
         defer { locks.leave(deltas.token) }
         // The mutation holds the total that is read now, so it cannot be ordered after a truncation that ends later.
@@ -248,7 +252,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// Reads this node's own counter shards for the rows that the deltas update.
-    private func readLocalShards(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
+    private func readLocalShards(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError)
+        -> CounterShards
+    {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let cursor: ReadCursor = table.cursor(
             ReadCommand(
@@ -264,7 +270,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// Like `readLocalShards`, but returns nil if the read cannot be served from memory.
-    private func readLocalShardsFromMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
+    private func readLocalShardsFromMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError)
+        -> CounterShards?
+    {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let key: [UInt8] = deltas.key
         if deltas.hasStaticDeltas {

@@ -235,7 +235,8 @@ package final class HintDelivery: @unchecked Sendable {
         _ file: HintFile, from opened: any DiskFile, of folder: ReplicaHintFiles
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
-        var flight = HintSendWindow(folder: folder, file: file.name, noteByteCount: HintDelivery.progressIntervalByteCount)
+        var flight = HintSendWindow(
+            folder: folder, file: file.name, noteByteCount: HintDelivery.progressIntervalByteCount)
         var isGoingOn = true
         while isGoingOn, reader.offset < file.byteCount {
             let start: Int = reader.offset
@@ -279,7 +280,8 @@ package final class HintDelivery: @unchecked Sendable {
 
     /// Sends the entries in batches. Returns false if the session must stop.
     private func send(
-        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: ReplicaHintFiles, _ flight: inout HintSendWindow
+        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: ReplicaHintFiles,
+        _ flight: inout HintSendWindow
     ) async -> Bool {
         let id: NodeID = folder.target.id
         var place = 0

@@ -25,8 +25,7 @@ package final class TokenTimeRecord: Sendable {
     }
 
     /// Loads the record. A corrupt record is treated as missing. On loop 0.
-    package static func open(name: String, magic: UInt32, directory: String, disk: any Disk) async -> TokenTimeRecord
-    {
+    package static func open(name: String, magic: UInt32, directory: String, disk: any Disk) async -> TokenTimeRecord {
         let record = DurableRecord(disk: disk, directory: directory, name: name, magic: magic)
         do {
             guard let payload = try await record.load() else { return TokenTimeRecord(record, [:]) }

@@ -35,7 +35,9 @@ extension ReadCoordinator {
             self.sendSearch(position, request, plan, gather, timeoutMilliseconds, trace)
         }
         for position in chosen { gather.query(position) }
-        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { gather.speculate() }
+        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) {
+            gather.speculate()
+        }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             gather.finish(.timedOut)

@@ -121,7 +121,8 @@ extension PaxosCoordinator {
     }
 
     private func send(
-        _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun, _ gather: PaxosResponseCollector<CopyRound>
+        _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun,
+        _ gather: PaxosResponseCollector<CopyRound>
     ) {
         let node: NodeID = run.plan.set.node(at: position)
         guard position != run.plan.localPosition else {

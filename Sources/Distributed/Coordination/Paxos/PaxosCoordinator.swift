@@ -220,7 +220,9 @@ package final class PaxosCoordinator: @unchecked Sendable {
     }
 
     /// Reads a further page. A different quorum may lack the last commit entirely; the original quorum is then queried.
-    private func readNextPage(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws -> PrepareRound? {
+    private func readNextPage(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws
+        -> PrepareRound?
+    {
         for targets in [UInt64.max, round.promised] {
             let next: PrepareRound = await prepareRound(round.ballot, request, try participants(run) & targets, run)
             run.highest = max(run.highest, next.highest)

@@ -42,7 +42,8 @@ extension PaxosReplica {
             truncation: shard.admission.truncations?.finished(request.table))
         ticket.isSoleReplica = true
         let now: UInt64 = shard.host.time.monotonicNanoseconds
-        guard stored.state.isFinished, !stored.withholdsIntent, !proposerPriority.mustWait(token, since: run.since, now: now)
+        guard stored.state.isFinished, !stored.withholdsIntent,
+            !proposerPriority.mustWait(token, since: run.since, now: now)
         else { return nil }
         let pages: [MergedPage] = try await readLocalPages(run)
         let ballot: Ballot = ballot(after: stored.state, clock)

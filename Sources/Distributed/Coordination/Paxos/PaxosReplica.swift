@@ -112,7 +112,8 @@ package final class PaxosReplica: @unchecked Sendable {
     package func propose(_ request: PaxosPropose) async throws(ReplicaError) -> Ballot? {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
-        let (refusedBy, position): (Ballot?, LogPosition) = try await withPartitionLock(token) { () throws(ReplicaError) in
+        let (refusedBy, position): (Ballot?, LogPosition) = try await withPartitionLock(token) {
+            () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
             var isOvertaken: Bool {
@@ -130,7 +131,9 @@ package final class PaxosReplica: @unchecked Sendable {
                 return (stored.state.floor, .start)
             }
             let (next, refusedBy): (PaxosState, Ballot?) = acceptor.propose(request.proposal, stored.state)
-            if request.proposal.isEmpty || refusedBy != nil { proposerPriority.finished(token, request.proposal.ballot) }
+            if request.proposal.isEmpty || refusedBy != nil {
+                proposerPriority.finished(token, request.proposal.ballot)
+            }
             let position: LogPosition = try await write(next, over: stored, request.table, request.key)
             // A ring change may have streamed the state while this waited for the disk, so the acceptance must not count.
             // `otherPlacement` would tell the coordinator that the value is not stored here.
@@ -303,7 +306,8 @@ package final class PaxosReplica: @unchecked Sendable {
     private func withPartitionLock<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
-        if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop) {
+        if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop)
+        {
             throw .storage(.overloaded)
         }
         defer { locks.leave(token) }

@@ -82,14 +82,18 @@ public final class ConsistencyRequirement: Sendable {
 extension ConsistencyRequirement {
     /// Returns the rule for reads. Only natural replicas count, except in a range that has just been handed over. Its
     /// former owners may have served data that the new ones lack, so levels above ONE wait for both, as writes do.
-    package static func reads(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts) -> ConsistencyRequirement {
+    package static func reads(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts)
+        -> ConsistencyRequirement
+    {
         let isForOne: Bool = [.any, .one, .localOne, .nodeLocal].contains(level)
         return rule(level, set, counts, includingPending: set.isHandedOver && !isForOne)
     }
 
     /// Returns the rule for writes. Pending replicas count too, and each raises the required count by one. That
     /// includes ANY: without a hint, a write on a leaving replica alone would be lost.
-    package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts) -> ConsistencyRequirement {
+    package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts)
+        -> ConsistencyRequirement
+    {
         rule(level, set, counts, includingPending: true)
     }
 

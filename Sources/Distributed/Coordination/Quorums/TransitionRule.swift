@@ -27,8 +27,12 @@ struct TransitionRule {
     /// - Parameter isJoint: whether the level has to be met under both replications, or only by the natural replicas.
     func rule(_ level: Consistency, isJoint: Bool) -> ConsistencyRequirement {
         guard isJoint else { return ConsistencyRequirement(groups(level, natural)) }
-        let sides: [[ConsistencyRequirement.Group]] = [natural, other].filter { !$0.positions.isEmpty }.map { groups(level, $0) }
-        guard let first = sides.first, let last = sides.last else { return ConsistencyRequirement(groups(level, natural)) }
+        let sides: [[ConsistencyRequirement.Group]] = [natural, other].filter { !$0.positions.isEmpty }.map {
+            groups(level, $0)
+        }
+        guard let first = sides.first, let last = sides.last else {
+            return ConsistencyRequirement(groups(level, natural))
+        }
         let needed: Int = max(first.reduce(0) { $0 + $1.needed }, last.reduce(0) { $0 + $1.needed })
         return ConsistencyRequirement(first + last.filter { !first.contains($0) }, needed: needed)
     }

@@ -12,7 +12,8 @@ import Storage
 extension ReadCoordinator {
     /// Builds a page from parts. Returns nil if the whole page must be merged instead.
     func mergeParts(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round, _ policy: ReadPolicy,
+        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
+        _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
         guard case .one = round.request.command.partitions,

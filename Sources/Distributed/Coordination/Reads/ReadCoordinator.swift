@@ -148,7 +148,8 @@ package final class ReadCoordinator: @unchecked Sendable {
                 continue
             }
             trace?.add("The table is being truncated: reading again")
-            try await host.time.sleep(for: .milliseconds(ReadCoordinator.firstTruncationDelayMilliseconds << Int64(count)))
+            try await host.time.sleep(
+                for: .milliseconds(ReadCoordinator.firstTruncationDelayMilliseconds << Int64(count)))
             count += 1
         }
     }
@@ -346,7 +347,8 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Merges the replicas' full data and repairs those that are out of date.
     func merge(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round, _ policy: ReadPolicy,
+        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
+        _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
         var full: [(position: Int, page: ReadPage)] = try await readFully(answers, rule, round)
@@ -403,7 +405,8 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
     private func repair(
-        _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round, _ rule: ConsistencyRequirement,
+        _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round,
+        _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
         let repairs: [[[UInt8]]]
@@ -423,7 +426,8 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func deliver(
-        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round, _ rule: ConsistencyRequirement,
+        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round,
+        _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
         let gather = ReadRepairCollector()
@@ -450,7 +454,9 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     /// Notifies replicas that have missed a truncation, without waiting for them.
-    private func notifyOfTruncation(_ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round) {
+    private func notifyOfTruncation(
+        _ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round
+    ) {
         let gather = ReadRepairCollector()
         for answer in answers where answer.page.truncation < span.newest {
             let target: NodeID = round.plan.set.node(at: answer.position)

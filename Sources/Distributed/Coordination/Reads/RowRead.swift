@@ -68,7 +68,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }
-        reads.handleResponse(self, at: position, by: node, isSame: isFetched ? receiveFetched(body, position) : isSame(body))
+        reads.handleResponse(
+            self, at: position, by: node, isSame: isFetched ? receiveFetched(body, position) : isSame(body))
     }
 
     private func isSame(_ body: RawSpan) -> Bool {

@@ -110,7 +110,8 @@ public final class RowReads: @unchecked Sendable {
             read.digest = try RowDigest(nil, shadow: shadow, frame, scratch: &scratch)
         }
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.replicaRequest)
+            table: question.table, token: question.token, key: key, clustering: clustering, frame,
+            to: &read.replicaRequest)
         read.isPageWhole = nil
         compare(read, question, plan, position, alive, observer, tag)
     }
@@ -136,7 +137,8 @@ public final class RowReads: @unchecked Sendable {
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.replicaRequest)
+            table: question.table, token: question.token, key: key, clustering: clustering, frame,
+            to: &read.replicaRequest)
         read.replicaRequest.write(RowRequest.wantsRow)
         read.isPageWhole = nil
         start(read, plan, question.group, observer, tag)
@@ -195,7 +197,8 @@ public final class RowReads: @unchecked Sendable {
     }
 
     private func start(
-        _ read: RowRead, _ plan: ReplicaPlan, _ group: ConsistencyRequirement.Group, _ observer: any RowReadObserver, _ tag: UInt64
+        _ read: RowRead, _ plan: ReplicaPlan, _ group: ConsistencyRequirement.Group, _ observer: any RowReadObserver,
+        _ tag: UInt64
     ) {
         // A pooled read keeps its last plan, which the next read usually needs too.
         if read.plan !== plan { read.plan = plan }
@@ -247,8 +250,9 @@ public final class RowReads: @unchecked Sendable {
         return best
     }
 
-    private func query(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool)
-    {
+    private func query(
+        _ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool
+    ) {
         if read.isFetched { read.setRequestKind(position, isLate: isLate) }
         read.asked |= 1 << UInt64(position)
         let link: PeerLink = plan.link(at: position, of: view.messages)

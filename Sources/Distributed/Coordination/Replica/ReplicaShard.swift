@@ -212,7 +212,8 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     /// Waits until the write at `position` is durable, fails or times out.
-    package func waitForOutcome(of position: LogPosition, isCounter: Bool = false, timeoutMilliseconds: UInt32 = 0) async
+    package func waitForOutcome(of position: LogPosition, isCounter: Bool = false, timeoutMilliseconds: UInt32 = 0)
+        async
         -> DurabilityOutcome
     {
         if store.log.acknowledgeable >= position { return .durable }

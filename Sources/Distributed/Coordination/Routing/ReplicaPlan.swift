@@ -68,7 +68,9 @@ public final class ReplicaPlan {
 
     /// The positions of the owners for which a predicate holds.
     package func positions(where isIncluded: (Int) -> Bool) -> UInt64 {
-        (0..<min(set.natural.count, ConsistencyRequirement.maximumReplicaCount)).reduce(0) { isIncluded($1) ? $0 | 1 << $1 : $0 }
+        (0..<min(set.natural.count, ConsistencyRequirement.maximumReplicaCount)).reduce(0) {
+            isIncluded($1) ? $0 | 1 << $1 : $0
+        }
     }
 
     /// Whether this node is the only replica, including pending ones.

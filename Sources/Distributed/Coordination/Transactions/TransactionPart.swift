@@ -82,7 +82,8 @@ final class TransactionPart: @unchecked Sendable {
             let promised: PrepareRound = try await paxos.prepareUntilPromised(run)
             round = promised
             guard try await isClear(promised), let pages = try await read(promised) else { continue }
-            versionAtRead = PartitionVersion(replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
+            versionAtRead = PartitionVersion(
+                replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
                 table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
             renewPriority(promised)

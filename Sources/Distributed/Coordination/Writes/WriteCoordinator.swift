@@ -109,7 +109,9 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, positions: UInt64, ticket: WriteTicket,
         timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64
     ) {
-        let rule: ConsistencyRequirement = ConsistencyRequirement([ConsistencyRequirement.Group(members: positions, needed: positions.nonzeroBitCount)])
+        let rule: ConsistencyRequirement = ConsistencyRequirement([
+            ConsistencyRequirement.Group(members: positions, needed: positions.nonzeroBitCount)
+        ])
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, .all, .simple, timeoutMilliseconds, observer, tag: tag, nil)
         let alive: UInt64 = view.writable(of: plan)
@@ -186,7 +188,8 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     private func begin(
-        _ mutation: RawSpan, _ ticket: WriteTicket, _ plan: ReplicaPlan, _ rule: ConsistencyRequirement, _ level: Consistency,
+        _ mutation: RawSpan, _ ticket: WriteTicket, _ plan: ReplicaPlan, _ rule: ConsistencyRequirement,
+        _ level: Consistency,
         _ kind: WriteKind,
         _ timeoutMilliseconds: UInt32, _ observer: any WriteObserver, tag: UInt64, _ trace: RequestTrace?
     ) -> WriteOperation {
@@ -244,7 +247,9 @@ public final class WriteCoordinator: @unchecked Sendable {
                 operation.confirm(plan.localPosition)
             }
         } catch {
-            guard error.isTemporary else { return operation.recordLocalFailure(error, generation: operation.generation) }
+            guard error.isTemporary else {
+                return operation.recordLocalFailure(error, generation: operation.generation)
+            }
             writeLocallyLater([UInt8](copying: mutation), operation)
         }
     }

@@ -114,7 +114,8 @@ struct CheckStep: Sendable {
             var question: ScanRequest = request
             (question.side, question.position) = (probe.side, nil)
             question.kind = .probe(probe.indexes.compactMap { suspects[$0].key(probe.side) })
-            return try await registry.sendRequest(probe.node, .viewCheck, question.bytes, timeout: CheckStep.probeTimeout)
+            return try await registry.sendRequest(
+                probe.node, .viewCheck, question.bytes, timeout: CheckStep.probeTimeout)
         }
         for (probe, answer) in zip(probes, answers) {
             let bytes: [UInt8] = try answer.get()

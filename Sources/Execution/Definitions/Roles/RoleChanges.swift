@@ -64,7 +64,8 @@ package final class RoleChanges: RoleStatements {
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
             let newest: Principal = try actor.renewed(under: before.access)
-            let context = RoleTransition.Context(actor: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
+            let context = RoleTransition.Context(
+                actor: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
             made.withLock { $0 = transition }
             var after: ClusterMetadata = before

@@ -76,7 +76,8 @@ struct RoleLists {
 
     /// The creator of a role has DESCRIBE on it, and so may list its permissions (CASSANDRA-16902).
     private func mayListPermissions(of role: String) -> Bool {
-        actor.roles.contains(role) || actor.enforcesPermissions && actor.permissions(on: .role(role)).contains(.describe)
+        actor.roles.contains(role)
+            || actor.enforcesPermissions && actor.permissions(on: .role(role)).contains(.describe)
     }
 
     private func permissions(_ list: ListPermissionsStatement) throws(CQLError) -> QueryResult {

@@ -82,7 +82,9 @@ extension SchemaChangeApplier {
     /// Assigns the column IDs that the options specify, if any.
     ///
     /// - Returns: the next free column ID.
-    private func assignColumnIDs(_ columns: inout [ColumnDefinition], _ options: inout TableOptions) throws(CQLError) -> UInt16 {
+    private func assignColumnIDs(_ columns: inout [ColumnDefinition], _ options: inout TableOptions) throws(CQLError)
+        -> UInt16
+    {
         // In name order, which is how their initial IDs were assigned.
         let places: [Int] = columns.indices.filter { columns[$0].id != 0 }.sorted { columns[$0].id < columns[$1].id }
         guard let wanted = options.extensions.removeValue(forKey: ColumnIDExtension.extensionName) else {
@@ -90,7 +92,8 @@ extension SchemaChangeApplier {
         }
         guard let numbers = ColumnIDExtension.decode(wanted, count: places.count) else {
             throw .configError(
-                message: "The extension \(ColumnIDExtension.extensionName) does not match the columns of this table. It "
+                message:
+                    "The extension \(ColumnIDExtension.extensionName) does not match the columns of this table. It "
                     + "is only for restoring a snapshot: omit it for a new table")
         }
         for (place, id) in zip(places, numbers.ids) { columns[place].id = id }

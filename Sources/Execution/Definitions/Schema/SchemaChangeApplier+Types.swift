@@ -51,7 +51,8 @@ extension SchemaChangeApplier {
             }
             if let aggregates {
                 throw .invalid(
-                    message: "Cannot alter user type \(displayName(type)) as it is still used in INITCOND by aggregates "
+                    message:
+                        "Cannot alter user type \(displayName(type)) as it is still used in INITCOND by aggregates "
                         + aggregates)
             }
             altered = try renaming(renames, ifExists: ifExists, in: type)

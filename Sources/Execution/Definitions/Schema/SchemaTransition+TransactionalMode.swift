@@ -14,7 +14,8 @@ extension SchemaTransition {
             }
             guard formats >= .transactionalModes else {
                 throw .invalid(
-                    message: "transactional_mode needs format version \(FormatVersion.transactionalModes), to which the "
+                    message:
+                        "transactional_mode needs format version \(FormatVersion.transactionalModes), to which the "
                         + "cluster switches after all nodes are upgraded; see nodetool upgrade")
             }
         }

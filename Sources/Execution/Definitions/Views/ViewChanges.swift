@@ -134,7 +134,8 @@ struct ViewChanges {
             whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: restrictions)
         guard applier.context.formats >= .needed(for: definition) else {
             throw .invalid(
-                message: "The WHERE clause of this view needs formats \(FormatVersion.needed(for: definition)), and the "
+                message:
+                    "The WHERE clause of this view needs formats \(FormatVersion.needed(for: definition)), and the "
                     + "cluster writes \(applier.context.formats). Finish the upgrade first")
         }
         view.view = definition

@@ -14,7 +14,9 @@ package struct RequiredPermission: Equatable {
     ///   - schema: resolves indexes and functions.
     package static func of(_ change: Statement, _ session: String?, _ schema: Schema) -> [RequiredPermission] {
         func tables(_ permission: Permission, in keyspace: String?) -> [RequiredPermission] {
-            (keyspace ?? session).map { [RequiredPermission(permission: permission, resource: .allTables(keyspace: $0))] } ?? []
+            (keyspace ?? session).map {
+                [RequiredPermission(permission: permission, resource: .allTables(keyspace: $0))]
+            } ?? []
         }
         func table(_ permission: Permission, _ name: QualifiedName) -> [RequiredPermission] {
             (name.keyspace ?? session).map {
@@ -23,7 +25,8 @@ package struct RequiredPermission: Equatable {
         }
         switch change {
         case .createKeyspace: return [RequiredPermission(permission: .create, resource: .allKeyspaces)]
-        case .alterKeyspace(let alter): return [RequiredPermission(permission: .alter, resource: .keyspace(alter.keyspace))]
+        case .alterKeyspace(let alter):
+            return [RequiredPermission(permission: .alter, resource: .keyspace(alter.keyspace))]
         case .dropKeyspace(let drop): return [RequiredPermission(permission: .drop, resource: .keyspace(drop.keyspace))]
         case .createTable(let create): return tables(.create, in: create.table.keyspace)
         case .copyTable(let copy): return table(.select, copy.source) + tables(.create, in: copy.table.keyspace)

@@ -23,7 +23,8 @@ extension CoordinationFailure {
             return .readTimeout(level, received: received, required: required, isDataPresent: hasData)
         case .readFailed(let level, let received, let required, let hasData, let failures):
             return .readFailure(
-                level, received: received, required: required, failures: CoordinationFailure.protocolFailures(failures, topology),
+                level, received: received, required: required,
+                failures: CoordinationFailure.protocolFailures(failures, topology),
                 isDataPresent: hasData)
         case .outcomeUnknown(let level, let received, let required):
             return .casWriteUnknown(level, received: received, required: required)
@@ -76,7 +77,9 @@ extension ClusterView {
 
     /// Returns the error for the client when this node is the only replica and rejects the write.
     @inline(never)
-    func rejectionError(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency) -> any Error {
+    func rejectionError(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency)
+        -> any Error
+    {
         switch error {
         case .storage(let failure): return failure
         case .unknownTable: return CQLError.invalid(message: "table \(table.name) does not exist")

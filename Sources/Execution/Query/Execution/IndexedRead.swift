@@ -134,7 +134,8 @@ final class IndexedRead: @unchecked Sendable {
     /// - Parameters:
     ///   - part: nil to search this node's shards.
     ///   - taken: the last match that has already been read.
-    private func readMatches(_ command: ReadCommand, _ part: PlacedRead?, after taken: IndexedRowKey? = nil) async throws -> Bool
+    private func readMatches(_ command: ReadCommand, _ part: PlacedRead?, after taken: IndexedRowKey? = nil)
+        async throws -> Bool
     {
         let start: IndexedRowKey? = namesPartitions ? nil : command.indexStartKey
         var after: IndexedRowKey? = taken
@@ -212,7 +213,9 @@ extension ReadCommand {
             while end < places.count, places[end].key == place.key { end += 1 }
             var slices: [ClusteringSlice] = place.key.withUnsafeBytes { self.slices(of: place.token, $0) }
             if !namesPartitions, !place.clustering.isEmpty {
-                let wanted: [IndexedRowKey] = places[first..<end].filter { ReadCommand.isRow($0.clustering, in: slices) }
+                let wanted: [IndexedRowKey] = places[first..<end].filter {
+                    ReadCommand.isRow($0.clustering, in: slices)
+                }
                 slices = wanted.map { .row($0.clustering) }
             }
             first = end

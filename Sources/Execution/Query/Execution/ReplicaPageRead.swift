@@ -124,7 +124,8 @@ final class ReplicaPageRead: @unchecked Sendable {
             switch progress {
             case .needsMore: continue
             case .satisfied: return .satisfied
-            case .needsReplanning(let unread): return .needsReplanning(unread + parts.dropFirst(offset + 1).map(\.command))
+            case .needsReplanning(let unread):
+                return .needsReplanning(unread + parts.dropFirst(offset + 1).map(\.command))
             }
         }
         return .needsMore

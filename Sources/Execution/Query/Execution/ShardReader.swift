@@ -256,7 +256,9 @@ final class ShardReader: @unchecked Sendable {
         let found: [(shard: Int, parts: [PartitionPart])] = try await group.run(
             group.executors.indices.map { shards.contains($0) ? [place] : [] }, from: index
         ) { executor, places in (executor.index, try await executor.reader.readParts(read, plan, places, trace)) }
-        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) { try read.run.mergeAggregates(part.run) }
+        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
+            try read.run.mergeAggregates(part.run)
+        }
     }
 
     /// The partial result of one partition or one shard.

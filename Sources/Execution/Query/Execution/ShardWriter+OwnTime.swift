@@ -25,7 +25,8 @@ extension ShardWriter {
         for work in works {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
             let isTimed: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
-            guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp) else {
+            guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp)
+            else {
                 written.append(work)
                 continue
             }

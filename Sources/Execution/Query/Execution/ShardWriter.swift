@@ -201,7 +201,8 @@ final class ShardWriter: @unchecked Sendable {
             return try await writeLogged(works, level, ticket, deadline, context.trace)
         }
         let kind: WriteKind = works.count <= 1 ? .simple : .unloggedBatch
-        let terms = CoordinatedWriteOptions(level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
+        let terms = CoordinatedWriteOptions(
+            level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
         if areOnThisShard(works) { return try await writeOnShard(works, terms) }
         _ = try await group.run(byShard(works), from: index) { executor, works in
             try await executor.writer.writeOnShard(works, terms)
@@ -279,7 +280,8 @@ final class ShardWriter: @unchecked Sendable {
 
     /// Starts sending a mutation to its replicas.
     private func send(
-        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
+        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions,
+        _ gather: WriteCompletionGroup
     ) throws {
         if mutation.isEmpty { return }
         gather.begin()
@@ -294,7 +296,8 @@ final class ShardWriter: @unchecked Sendable {
     /// Performs a read-before-write at the write's consistency level, as Cassandra does. The partition lock makes
     /// requests on this coordinator see each other's writes.
     private func readAndSend(
-        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
+        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions,
+        _ gather: WriteCompletionGroup
     ) async throws {
         guard await locks.enter(work.token, within: terms.deadline.remaining(host.time), on: loop) else {
             throw CQLError.writeTimeout(
@@ -333,7 +336,9 @@ final class ShardWriter: @unchecked Sendable {
     ///
     /// - Throws: `WriteTimedOut`, or the commit log's error.
     private func waitUntilDurable(_ position: LogPosition, _ deadline: Deadline) async throws {
-        switch await replica.waitForOutcome(of: position, timeoutMilliseconds: deadline.remainingMilliseconds(host.time)) {
+        switch await replica.waitForOutcome(
+            of: position, timeoutMilliseconds: deadline.remainingMilliseconds(host.time))
+        {
         case .durable: return
         case .failed(let failure): throw failure
         case .timedOut: throw WriteTimedOut()

@@ -68,7 +68,8 @@ package enum Number: Sendable {
     }
 
     /// Truncates toward zero and saturates at the bounds of `Integer`. NaN becomes zero.
-    static func saturating<Integer: FixedWidthInteger>(_ number: Double, to type: Integer.Type = Int64.self) -> Integer {
+    static func saturating<Integer: FixedWidthInteger>(_ number: Double, to type: Integer.Type = Int64.self) -> Integer
+    {
         if number.isNaN { return 0 }
         return Integer(exactly: number.rounded(.towardZero)) ?? (number < 0 ? .min : .max)
     }

@@ -68,14 +68,16 @@ final class WorkMeter: Sendable {
         var count: Int = 256
         for (type, argument) in zip(function.argumentTypes, arguments) {
             guard let argument else { continue }
-            count += function.isAccessor ? WorkMeter.traversalCost(argument, type) : argument.count * WorkMeter.unitsPerByte
+            count +=
+                function.isAccessor ? WorkMeter.traversalCost(argument, type) : argument.count * WorkMeter.unitsPerByte
             if isPrinted, argument.count > WorkMeter.shortByteCount {
                 try addNumbers(in: argument, type)
             } else if type.isBigNumber, Number.types.contains(function.returnType) {
                 let digitCount: Int = min(argument.count * 12 / 5, DecimalValue.maximumDigitCount)
                 let isSeries: Bool = ["system.exp", "system.log", "system.log10"].contains(function.name)
                 count +=
-                    isSeries ? 1_800 * WorkMeter.conversionCost(digitCount + 64) : 16 * WorkMeter.conversionCost(digitCount)
+                    isSeries
+                    ? 1_800 * WorkMeter.conversionCost(digitCount + 64) : 16 * WorkMeter.conversionCost(digitCount)
             }
         }
         try add(count)
@@ -121,7 +123,9 @@ final class WorkMeter: Sendable {
     }
 
     private static func printingCost(_ bytes: RawSpan, _ type: CQLType) throws -> Int {
-        if type.isBigNumber { return conversionCost(min(bytes.byteCount, ValueValidator.maximumIntegerByteCount) * 12 / 5) }
+        if type.isBigNumber {
+            return conversionCost(min(bytes.byteCount, ValueValidator.maximumIntegerByteCount) * 12 / 5)
+        }
         guard bytes.byteCount > shortByteCount, type.hasBigNumbers else { return 0 }
         let parts: [CQLType] = type.parts
         var total: Int = 0

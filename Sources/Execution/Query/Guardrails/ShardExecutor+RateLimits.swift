@@ -39,7 +39,8 @@ extension ShardExecutor {
 
     func charge(_ table: CompiledTable, _ token: Token, _ limit: RateLimits.Limit) throws(CQLError) {
         if acquire(1, from: ShardExecutor.hash(table, token), limit) { return }
-        throw ShardExecutor.rateLimitError(limit, "the partition with token \(token.value) of \(table.keyspace).\(table.name)")
+        throw ShardExecutor.rateLimitError(
+            limit, "the partition with token \(token.value) of \(table.keyspace).\(table.name)")
     }
 
     private func acquire(_ count: Int, from hash: UInt64, _ limit: RateLimits.Limit) -> Bool {

@@ -21,7 +21,8 @@ extension FastBuffers {
                 if cell.source >= 0 { try FastBuffers.check(bytes, column) }
                 if cell.change == .replace { row.columnDeletion(column: cell.column, deletion, to: &mutation) }
                 let place: ListCellPath? =
-                    cell.kind == .list ? ListCellPath(statement.listPathSource.next(), atEnd: cell.change != .prepend) : nil
+                    cell.kind == .list
+                    ? ListCellPath(statement.listPathSource.next(), atEnd: cell.change != .prepend) : nil
                 if column.form.isNormal(bytes) { return (try? encodeParts(bytes, column, place, times, &row)) ?? false }
                 guard let normal = try? column.form.normal(bytes) else { return false }
                 return (try? encodeParts(normal.span.bytes, column, place, times, &row)) ?? false

@@ -66,7 +66,8 @@ public final class FastStatement {
         self.partitionKey = key.map(\.self)
         self.clustering = (read?.clustering ?? write?.clustering ?? []).map(\.self)
         if key.count == 1, case .marker(let index) = key[0].source {
-            self.singleKey = FastCell(column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
+            self.singleKey = FastCell(
+                column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
         } else {
             self.singleKey = nil
         }

@@ -94,7 +94,8 @@ extension ShardExecutor {
         var asked = PageRequest(
             table: question.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
-            byteLimit: ShardExecutor.fetchedLimit.byteCount, tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
+            byteLimit: ShardExecutor.fetchedLimit.byteCount,
+            tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows

@@ -86,7 +86,8 @@ extension JavaPattern {
         let start: ArraySlice<Unicode.Scalar> = rest
         if consume(":") {
             let isInverted: Bool = consume("^")
-            if let set = posix(consume { ("a"..."z").contains($0) }, isUnicode: flags.hasUnicodeClasses), consume(":]") {
+            if let set = posix(consume { ("a"..."z").contains($0) }, isUnicode: flags.hasUnicodeClasses), consume(":]")
+            {
                 return isInverted ? set.inverted : set
             }
         }

@@ -13,7 +13,9 @@ package struct Filter: Sendable {
         case containsKey(Expression, element: ByteComparableEncoding)
         case notContains(Expression, element: ByteComparableEncoding)
         case notContainsKey(Expression, element: ByteComparableEncoding)
-        case entry(key: Expression, ComparisonOperator, Expression, keyForm: ByteComparableEncoding, valueForm: ByteComparableEncoding)
+        case entry(
+            key: Expression, ComparisonOperator, Expression, keyForm: ByteComparableEncoding,
+            valueForm: ByteComparableEncoding)
         case between(Expression, Expression)
         case like(Expression)
         case text(TextCondition)

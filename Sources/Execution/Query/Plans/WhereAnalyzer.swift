@@ -154,7 +154,9 @@ package struct WhereAnalyzer {
     mutating func addBound(
         _ position: Int, _ comparison: ComparisonOperator, _ bound: RangeBound, _ name: String
     ) throws(CQLError) {
-        if let known = clusteringValues[position] { throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], known) }
+        if let known = clusteringValues[position] {
+            throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], known)
+        }
         for column in table.clustering.dropFirst(position).prefix(bound.values.count) {
             try column.type.rejectCompositeRange()
         }

@@ -72,7 +72,8 @@ struct CandidateSearch: @unchecked Sendable {
         for part in parts {
             var own: IndexCommand = search
             own.partitions = part.command.partitions
-            let answer: IndexResponse = try await reader.proxy.searchIndex(own, part.replicas, plan.table, read, context)
+            let answer: IndexResponse = try await reader.proxy.searchIndex(
+                own, part.replicas, plan.table, read, context)
             if answer == .tooMany || answer == .notReady { return [answer] }
             answers.append(answer)
         }

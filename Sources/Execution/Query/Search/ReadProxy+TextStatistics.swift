@@ -14,7 +14,8 @@ extension ReadProxy {
         of searches: [(index: CompiledIndex, terms: [[UInt8]])], _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
     ) async throws -> [TextStatistics] {
-        let timeout: UInt32 = read.deadline.remainingMilliseconds(host.time) / UInt32(clamping: max(1, 2 * searches.count))
+        let timeout: UInt32 =
+            read.deadline.remainingMilliseconds(host.time) / UInt32(clamping: max(1, 2 * searches.count))
         let isLocal: Bool = [.localOne, .localQuorum, .localSerial, .nodeLocal].contains(context.consistency)
         var found: [TextStatistics] = []
         for (index, terms) in searches {

@@ -180,7 +180,9 @@ final class TransactionRun: @unchecked Sendable {
             try await runBetweenTruncations()
         }
         if let result { return result }
-        if plan.isReadOnly { throw clientError(.writeTimedOut(.compareAndSet, levels.serial, received: 0, required: 1)) }
+        if plan.isReadOnly {
+            throw clientError(.writeTimedOut(.compareAndSet, levels.serial, received: 0, required: 1))
+        }
         throw clientError(.outcomeUnknown(levels.serial, received: 0, required: 1))
     }
 

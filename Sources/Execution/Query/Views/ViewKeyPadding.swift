@@ -9,7 +9,8 @@ enum ViewKeyPadding {
     /// The affected columns of the view's partition key. Values with decimals are kept as they were written.
     static func positions(in view: TableDefinition, of base: TableDefinition) -> [Int] {
         view.partitionKey.filter { column in
-            (column.type.containsKind(.tuple) || column.type.containsKind(.userDefined)) && !column.type.containsKind(.decimal)
+            (column.type.containsKind(.tuple) || column.type.containsKind(.userDefined))
+                && !column.type.containsKind(.decimal)
                 && base.clustering.contains { $0.name == column.name }
         }.map(\.position)
     }

@@ -22,7 +22,8 @@ public enum IndexTerm {
 
     /// Returns the term of a map entry.
     public static func ofEntry(
-        key: RawSpan, _ keyForm: borrowing ByteComparableEncoding, value: RawSpan, _ form: borrowing ByteComparableEncoding
+        key: RawSpan, _ keyForm: borrowing ByteComparableEncoding, value: RawSpan,
+        _ form: borrowing ByteComparableEncoding
     ) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: key.byteCount + value.byteCount + 16)
         try ComparableEncoder.append(key, form: keyForm, descending: false, to: &writer)

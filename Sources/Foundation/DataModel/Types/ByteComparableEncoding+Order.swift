@@ -33,8 +33,10 @@ extension ByteComparableEncoding {
             let first: (UInt64, UInt64) = kind.sortableUUID(left.uint64(at: 0), left.uint64(at: 8))
             let second: (UInt64, UInt64) = kind.sortableUUID(right.uint64(at: 0), right.uint64(at: 8))
             return first == second ? 0 : first < second ? -1 : 1
-        case 8: return ByteComparableEncoding.sign(kind.sortable(left.uint64(at: 0)), kind.sortable(right.uint64(at: 0)))
-        case 4: return ByteComparableEncoding.sign(kind.sortable(left.uint32(at: 0)), kind.sortable(right.uint32(at: 0)))
+        case 8:
+            return ByteComparableEncoding.sign(kind.sortable(left.uint64(at: 0)), kind.sortable(right.uint64(at: 0)))
+        case 4:
+            return ByteComparableEncoding.sign(kind.sortable(left.uint32(at: 0)), kind.sortable(right.uint32(at: 0)))
         case 2: return ByteComparableEncoding.sign(left.uint16(at: 0) ^ 0x8000, right.uint16(at: 0) ^ 0x8000)
         default: return ByteComparableEncoding.sign(kind.sortable(left.byte(at: 0)), kind.sortable(right.byte(at: 0)))
         }

@@ -10,7 +10,8 @@ public enum ComparableDecoder {
     ///
     /// - Returns: false, without appending anything, if the component is null.
     public static func decode(
-        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool,
+        into writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let start: Int = reader.offset
@@ -57,7 +58,8 @@ public enum ComparableDecoder {
 
     /// Reads one component and appends it as the native protocol's [bytes]: a length, -1 for null, and the value.
     public static func decodeElement(
-        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool,
+        into writer: inout ByteWriter
     ) throws(DecodingError) {
         let start: Int = writer.count
         writer.write(Int32(-1))
@@ -269,7 +271,8 @@ public enum ComparableDecoder {
     }
 
     private static func decodeCollection(
-        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool,
+        into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let start: Int = writer.count
@@ -293,7 +296,8 @@ public enum ComparableDecoder {
 
     /// Restores the trailing nulls that the encoder omitted, so that the value has all its fields.
     private static func decodeFields(
-        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool,
+        into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         var index = 0
@@ -308,7 +312,8 @@ public enum ComparableDecoder {
     }
 
     private static func decodeVector(
-        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool, into writer: inout ByteWriter
+        _ reader: inout ByteReader, form: borrowing ByteComparableEncoding, descending: Bool,
+        into writer: inout ByteWriter
     ) throws(DecodingError) {
         let mask: UInt8 = descending ? 0xFF : 0x00
         let hasLength: Bool = form.elementByteCount == 0

@@ -118,7 +118,8 @@ extension CQLType {
             let elements: [[UInt8]] = try element.elements(of: json, "a list", "list")
             guard elements.count == dimension else {
                 throw InvalidValue(
-                    "List had incorrect size: expected \(dimension) but given \(elements.count); \(json.abbreviatedText)")
+                    "List had incorrect size: expected \(dimension) but given \(elements.count); \(json.abbreviatedText)"
+                )
             }
             return try CollectionValue.vector(elements, of: element)
         default: return try scalarBytes(ofJSON: json)

@@ -12,7 +12,9 @@ package struct LateBinding<Value> {
     }
 
     package var value: Value {
-        guard let bound else { invariantViolated("\(Value.self) is bound before its first use", file: #fileID, line: #line) }
+        guard let bound else {
+            invariantViolated("\(Value.self) is bound before its first use", file: #fileID, line: #line)
+        }
         return bound
     }
 }

@@ -86,17 +86,22 @@ public enum SHA2 {
         for index in 16..<constants.count {
             let early: Word = words[index - 15]
             let late: Word = words[index - 2]
-            let first: Word = rotatedRight(early, turns.early.0) ^ rotatedRight(early, turns.early.1) ^ early >> Word(turns.early.2)
-            let second: Word = rotatedRight(late, turns.late.0) ^ rotatedRight(late, turns.late.1) ^ late >> Word(turns.late.2)
+            let first: Word =
+                rotatedRight(early, turns.early.0) ^ rotatedRight(early, turns.early.1) ^ early >> Word(turns.early.2)
+            let second: Word =
+                rotatedRight(late, turns.late.0) ^ rotatedRight(late, turns.late.1) ^ late >> Word(turns.late.2)
             words.append(words[index - 16] &+ first &+ words[index - 7] &+ second)
         }
         var v: [Word] = state
         for index in constants.indices {
             let second: Word =
-                rotatedRight(v[4], turns.second.0) ^ rotatedRight(v[4], turns.second.1) ^ rotatedRight(v[4], turns.second.2)
+                rotatedRight(v[4], turns.second.0) ^ rotatedRight(v[4], turns.second.1)
+                ^ rotatedRight(v[4], turns.second.2)
             let choice: Word = (v[4] & v[5]) ^ (~v[4] & v[6])
             let one: Word = v[7] &+ second &+ choice &+ constants[index] &+ words[index]
-            let first: Word = rotatedRight(v[0], turns.first.0) ^ rotatedRight(v[0], turns.first.1) ^ rotatedRight(v[0], turns.first.2)
+            let first: Word =
+                rotatedRight(v[0], turns.first.0) ^ rotatedRight(v[0], turns.first.1)
+                ^ rotatedRight(v[0], turns.first.2)
             let majority: Word = (v[0] & v[1]) ^ (v[0] & v[2]) ^ (v[1] & v[2])
             v = [one &+ first &+ majority, v[0], v[1], v[2], v[3] &+ one, v[4], v[5], v[6]]
         }

@@ -225,7 +225,8 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     /// Whether this listener conflicts with another one at `other`.
     func occupies(_ other: SocketAddress) -> Bool {
         address.port == other.port
-            && (address.host == other.host || MachineInterface.isAny(address.host) || MachineInterface.isAny(other.host))
+            && (address.host == other.host || MachineInterface.isAny(address.host)
+                || MachineInterface.isAny(other.host))
     }
 
     /// Whether this listener accepts connections to `host`.

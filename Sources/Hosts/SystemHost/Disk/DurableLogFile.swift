@@ -27,7 +27,8 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
     /// A buffer aligned for direct I/O.
     private var staging: UnsafeMutableRawBufferPointer
 
-    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreadPool, writer: BlockingThreadPool) {
+    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreadPool, writer: BlockingThreadPool)
+    {
         self.path = path
         self.descriptor = descriptor
         self.byteCount = byteCount

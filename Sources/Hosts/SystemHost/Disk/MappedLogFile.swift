@@ -54,7 +54,8 @@ final class MappedLogFile: LogFile, @unchecked Sendable {
             // Write back in chunks, so that other I/O, including a store to a page under writeback, waits for at most
             // one chunk.
             for offset in stride(from: 0, to: byteCount, by: MappedLogFile.writebackChunkByteCount) {
-                let status: Int32 = martlet_write_back(number, off_t(offset), off_t(MappedLogFile.writebackChunkByteCount), 1)
+                let status: Int32 = martlet_write_back(
+                    number, off_t(offset), off_t(MappedLogFile.writebackChunkByteCount), 1)
                 if status != 0 { throw .system(-status, path) }
             }
             // On Linux, stores through a shared mapping are dirty pages of the file, so `fdatasync` covers them.

@@ -67,7 +67,9 @@ final class LoopQueue: @unchecked Sendable {
         while hasMore() {
             // Jobs that arrived together, such as those for the requests of one read, run together unless that takes
             // too long.
-            if began >= (next == 0 ? end : latest) { return wakeup.runAfterPoll { [began] in self.runTimeSlice(after: began) } }
+            if began >= (next == 0 ? end : latest) {
+                return wakeup.runAfterPoll { [began] in self.runTimeSlice(after: began) }
+            }
             var job = Job.done
             swap(&job, &dequeued[next])
             next += 1

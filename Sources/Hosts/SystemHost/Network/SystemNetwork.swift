@@ -40,7 +40,8 @@ struct SystemNetwork: Network {
         var bound: Environment.SocketAddress = address
         for loop in chosen {
             do throws(NetworkError) {
-                let place = ListeningSocketOptions(loop: loop, children: loop.eventLoop, isShared: true, security: security)
+                let place = ListeningSocketOptions(
+                    loop: loop, children: loop.eventLoop, isShared: true, security: security)
                 channels.append(try await bind(bound, place, makeHandler))
             } catch {
                 for channel in channels { channel.close(promise: nil) }

@@ -31,7 +31,9 @@ struct RequestSummary: Equatable {
     var name: String { target.map { "\(operation) \($0)" } ?? operation }
 
     /// The keywords that precede a statement's target.
-    private static let targetKeywords: Set<String> = ["from", "into", "update", "table", "keyspace", "truncate", "use", "on"]
+    private static let targetKeywords: Set<String> = [
+        "from", "into", "update", "table", "keyspace", "truncate", "use", "on",
+    ]
     /// Only this many words are searched for the target, which covers any practical select list.
     private static let wordLimit: Int = 200
     private static let targetLimit: Int = 100

@@ -198,7 +198,9 @@ package struct FailureDetector: Sendable {
         var actions: [Action] = []
         for index in peers.indices {
             guard peers[index].isUp, let detector = peers[index].detector else {
-                if peers[index].pingsLeft > 0, FailureDetector.requestPing(&peers[index], &actions) { peers[index].pingsLeft -= 1 }
+                if peers[index].pingsLeft > 0, FailureDetector.requestPing(&peers[index], &actions) {
+                    peers[index].pingsLeft -= 1
+                }
                 continue
             }
             let age: UInt64 = detector.ageNanoseconds(at: now)

@@ -45,7 +45,8 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     /// Creates the metadata of a new single-node cluster.
     package init(
-        founder: Member, clusterID: UUID, clusterName: String, schema: Schema = Schema(), formats: FormatVersion = .first
+        founder: Member, clusterID: UUID, clusterName: String, schema: Schema = Schema(),
+        formats: FormatVersion = .first
     ) {
         self.formats = formats
         self.epoch = 1

@@ -12,7 +12,8 @@ extension MetadataEntries {
         } catch {
             guard formats > .newest else { throw error }
             throw .newer(
-                what: "The formats of the cluster", version: Int(formats.rawValue), known: Int(FormatVersion.newest.rawValue))
+                what: "The formats of the cluster", version: Int(formats.rawValue),
+                known: Int(FormatVersion.newest.rawValue))
         }
     }
 

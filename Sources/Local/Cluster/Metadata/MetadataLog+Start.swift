@@ -103,7 +103,8 @@ extension MetadataLog {
             let isSeed: Bool = known.addresses.contains(identity.internode)
             let isFounder: Bool = isSeed && isFirst || known.addresses.isEmpty && known.unresolvedNames.isEmpty
             let patience: Duration =
-                silentCount > 0 ? settings.foundingTimeout : known.unresolvedNames.isEmpty ? .zero : settings.unresolvedSeedTimeout
+                silentCount > 0
+                ? settings.foundingTimeout : known.unresolvedNames.isEmpty ? .zero : settings.unresolvedSeedTimeout
             let now: UInt64 = host.time.monotonicNanoseconds
             let mayFound: Bool =
                 switch settings.founding {
@@ -126,7 +127,9 @@ extension MetadataLog {
 
     /// Returns true if this node founded a cluster alone, has no data, and should join its seeds' cluster instead. It
     /// then discards its edits and acceptor state, and keeps only the snapshot, which the other cluster's replaces.
-    private func abandonsUnusedCluster(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses) async throws -> Bool {
+    private func abandonsUnusedCluster(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses)
+        async throws -> Bool
+    {
         guard own.isUnused, own.member(identity.id) != nil else { return false }
         for seed in await seeds().addresses where seed != identity.internode {
             guard case .cluster(let other, _) = await querySeed(seed), own.yields(to: other) else { continue }

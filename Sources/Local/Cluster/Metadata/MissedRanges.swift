@@ -33,7 +33,9 @@ package struct MissedRanges: Hashable, Sendable {
 extension ClusterMetadata {
     /// Returns those of `keyspaces` that are user keyspaces and have tables.
     package func keyspacesWithData(among keyspaces: [String]) -> [String] {
-        keyspaces.filter { !ClusterMetadata.builtInKeyspaces.contains($0) && schema.keyspace($0)?.tables.isEmpty == false }
+        keyspaces.filter {
+            !ClusterMetadata.builtInKeyspaces.contains($0) && schema.keyspace($0)?.tables.isEmpty == false
+        }
     }
 
     /// Records what the dead node of an aborted change has missed: the ranges that were handed over to its successors.

@@ -94,7 +94,8 @@ package struct ClockDifferences: Sendable {
         let right: [Int64] = differences.map(\.aheadMicroseconds).filter { $0.magnitude < UInt64(border) } + [0]
         standing.correctionMicroseconds = ClockDifferences.median(right)
         for side in [
-            standing.skewedPeers.filter { $0.aheadMicroseconds > 0 }, standing.skewedPeers.filter { $0.aheadMicroseconds < 0 },
+            standing.skewedPeers.filter { $0.aheadMicroseconds > 0 },
+            standing.skewedPeers.filter { $0.aheadMicroseconds < 0 },
         ]
         where side.count * 2 > memberCount {
             standing.isFarOff = true

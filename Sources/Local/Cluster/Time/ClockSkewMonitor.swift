@@ -131,7 +131,8 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     private func poll(_ node: NodeID) async {
         let asked: Int64 = monotonicMicroseconds
         do {
-            let answer: [UInt8] = try await messenger.request(.clock, [], to: node, timeout: ClockSkewMonitor.responseTimeout)
+            let answer: [UInt8] = try await messenger.request(
+                .clock, [], to: node, timeout: ClockSkewMonitor.responseTimeout)
             let answered: Int64 = monotonicMicroseconds
             var reader = ByteReader(answer.span.bytes)
             differences.record(node, clock: try reader.readInt64(), asked: asked, answered: answered)
@@ -145,7 +146,8 @@ package final class ClockSkewMonitor: @unchecked Sendable {
             wall: host.time.wallMicroseconds, monotonic: monotonicMicroseconds)
         clock.apply(standing)
         let isNews: Bool =
-            standing.isFarOff != reported.isFarOff || standing.skewedPeers.map(\.node) != reported.skewedPeers.map(\.node)
+            standing.isFarOff != reported.isFarOff
+            || standing.skewedPeers.map(\.node) != reported.skewedPeers.map(\.node)
         guard isNews else { return }
         reported = standing
         changed(standing)

@@ -43,7 +43,9 @@ final class Block: CachedPart, @unchecked Sendable {
             expensively { require(isWellFormed(), "a packed block becomes a whole one") }
             return
         }
-        guard isWellFormed() else { throw BlockCorruption(offset: fileOffset, reason: "a block has a broken structure") }
+        guard isWellFormed() else {
+            throw BlockCorruption(offset: fileOffset, reason: "a block has a broken structure")
+        }
     }
 
     deinit {
@@ -124,7 +126,9 @@ final class Block: CachedPart, @unchecked Sendable {
     /// Returns the last row at or before (token, key, clustering), or nil if there is none.
     ///
     /// Hot: once or twice per point read, in index blocks.
-    func floor(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) -> BlockRowPosition? {
+    func floor(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer)
+        -> BlockRowPosition?
+    {
         var index: Int = lowerBound(ordinal, key)
         if index < segmentCount, self.ordinal(index) == ordinal {
             let segment: BlockSegment = self.segment(index)

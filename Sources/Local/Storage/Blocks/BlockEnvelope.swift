@@ -105,7 +105,9 @@ enum BlockEnvelope {
             }
             unpacked = BlockUnpacker.unpack(UnsafeRawBufferPointer(packed))
         }
-        guard let unpacked else { throw BlockCorruption(offset: offset, reason: "a packed block has a broken structure") }
+        guard let unpacked else {
+            throw BlockCorruption(offset: offset, reason: "a packed block has a broken structure")
+        }
         return try Block(adopting: unpacked, at: offset, isUnpacked: true)
     }
 

@@ -39,7 +39,8 @@ struct BlockUnpacker {
         guard let start = packed.baseAddress else { return nil }
         let end: UnsafeRawPointer = start + packed.count
         var place: UnsafeRawPointer = start + 1
-        guard packed.count > 1, let byteCount = readCheckedLength(&place, end), let segmentCount = readCheckedLength(&place, end),
+        guard packed.count > 1, let byteCount = readCheckedLength(&place, end),
+            let segmentCount = readCheckedLength(&place, end),
             // No stored item expands more than 16 times, and each segment takes at least one byte.
             segmentCount > 0, segmentCount < packed.count, byteCount <= packed.count &* 17,
             byteCount <= BlockEnvelope.rawByteCountLimit,

@@ -93,7 +93,8 @@ struct RowSplitter: ~Copyable {
             if cell & RowShape.tombstone == 0 {
                 // A length that is not minimally encoded would not round-trip.
                 let before: UnsafeRawPointer = place
-                guard let count = readCheckedLength(&place, end), place - before == vintByteCount(count), count <= end - place
+                guard let count = readCheckedLength(&place, end), place - before == vintByteCount(count),
+                    count <= end - place
                 else { return false }
                 lengths.writeLength(count)
                 bodies.write(UnsafeRawBufferPointer(start: place, count: count))

@@ -168,7 +168,9 @@ final class LogSegments: Sendable {
     func requestFlushAfterFailedSync() -> Bool {
         let tables: [DirtyTable] = readState { state in
             let dirty: [DirtyTable] = state.syncFailed.flatMap { state.ledger.dirtyTables(in: $0) }
-            state.syncFailed.removeAll { state.ledger.dirtyTables(in: $0).isEmpty && state.ledger.isSealedAndReleased($0) }
+            state.syncFailed.removeAll {
+                state.ledger.dirtyTables(in: $0).isEmpty && state.ledger.isSealedAndReleased($0)
+            }
             return dirty
         }
         if !tables.isEmpty { onSpacePressure(tables) }
@@ -363,8 +365,12 @@ final class LogSegments: Sendable {
             guard isTooMuch || isFull else { return [] }
             let (segment, now): (UInt64?, UInt64) = (state.sealed.first?.id, host.time.monotonicNanoseconds)
             let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
-            let isAsked: Bool = state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
-            if isAsked, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds { return [] }
+            let isAsked: Bool =
+                state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
+            if isAsked, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
+            {
+                return []
+            }
             state.lastFlushRequest = (segment, Set(tables), now)
             return tables
         }

@@ -54,7 +54,9 @@ struct SyncMark: Equatable {
         writer.write(checksum)
     }
 
-    init(segment: UInt64, trustedFrom: UInt64, number: UInt64, headsBefore: Int, previousEnd: Int, ends: [SegmentOffset]) {
+    init(
+        segment: UInt64, trustedFrom: UInt64, number: UInt64, headsBefore: Int, previousEnd: Int, ends: [SegmentOffset]
+    ) {
         self.segment = segment
         self.trustedFrom = trustedFrom
         self.number = number

@@ -100,7 +100,8 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Whether another compaction of this size may start.
     private func hasFreeSlot(for byteCount: Int) -> Bool {
         CompactionScheduler.slotLimits.allSatisfy { place in
-            byteCount < place.byteCount || runningCompactions.values.count { $0.byteCount >= place.byteCount } < place.count
+            byteCount < place.byteCount
+                || runningCompactions.values.count { $0.byteCount >= place.byteCount } < place.count
         }
     }
 

@@ -38,7 +38,8 @@ struct CompactionSpace {
 
     /// Rechecks the free space. A compaction relies on freeing finished inputs, but snapshots, backups and readers may
     /// pin them.
-    func checkFreeSpace(for merge: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction) async throws(StorageError)
+    func checkFreeSpace(for merge: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
+        async throws(StorageError)
     {
         guard merge.isInPieces else { return }
         var needed: Int = 0

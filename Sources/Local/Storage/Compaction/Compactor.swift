@@ -105,7 +105,8 @@ final class Compactor: @unchecked Sendable {
             if part.isLast { break }
             if isPatient, table.compactionLock.isAwaited {
                 result.count(pass)
-                notifyCompacted(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
+                notifyCompacted(
+                    CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
             try await space.checkFreeSpace(for: merge, upTo: pass.nextPieceEnd, of: running)
@@ -140,7 +141,9 @@ final class Compactor: @unchecked Sendable {
         else { throw .cancelled }
     }
 
-    private func open(_ part: CompactionPart, of merge: IncrementalCompaction) async throws(StorageError) -> LiveSSTable? {
+    private func open(_ part: CompactionPart, of merge: IncrementalCompaction) async throws(StorageError)
+        -> LiveSSTable?
+    {
         guard let output = part.output else { return nil }
         let firstWrite: Int64 = merge.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
         return try await shard.directory.open(output, tokens: merge.tokens(of: part), firstWriteSeconds: firstWrite)

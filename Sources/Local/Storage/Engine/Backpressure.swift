@@ -52,7 +52,9 @@ package final class Backpressure: @unchecked Sendable {
 
     /// Checks after a flush whether compaction is keeping up, and starts throttling if not.
     func checkCompactionBacklog() {
-        guard rateTimer == nil, !shard.isClosed, case let depth = compactionDepth, depth >= CompactionBackpressure.throttleDepth else {
+        guard rateTimer == nil, !shard.isClosed, case let depth = compactionDepth,
+            depth >= CompactionBackpressure.throttleDepth
+        else {
             return
         }
         shard.health.report(.writesThrottled(shard: shard.index, fileCount: depth))

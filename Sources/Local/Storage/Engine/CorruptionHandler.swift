@@ -75,7 +75,8 @@ final class CorruptionHandler: @unchecked Sendable {
         let runs: [ClosedRange<Token>] = ranges.clamped(to: shard.tokens).runs
         let entries: [(table: TableStore, file: ShardManifest.File)] = tables.flatMap { table in
             runs.map { run -> (table: TableStore, file: ShardManifest.File) in
-                var file = ShardManifest.File(generation: shard.directory.allocateGeneration(), byteCount: 0, tokens: run)
+                var file = ShardManifest.File(
+                    generation: shard.directory.allocateGeneration(), byteCount: 0, tokens: run)
                 if isGained { file.firstWriteSeconds = shard.host.time.wallSeconds }
                 return (table, file)
             }
@@ -107,7 +108,8 @@ final class CorruptionHandler: @unchecked Sendable {
         // No data is lost, and the next compaction rewrites the SSTable.
         shard.health.quarantine(
             QuarantinedSSTable(
-                path: file.table.path, table: table.id, name: table.displayName, shard: shard.index, generation: generation,
+                path: file.table.path, table: table.id, name: table.displayName, shard: shard.index,
+                generation: generation,
                 reason: flaw, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
     }
 

@@ -17,7 +17,8 @@ struct CutoffRewrite {
     /// Writes the copy, which no manifest lists yet. Returns nil if it would be empty.
     func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
         let options = SSTableWriter.Options(
-            table: table.definition, form: shard.directory.sstableFormat, generation: shard.directory.allocateGeneration(),
+            table: table.definition, form: shard.directory.sstableFormat,
+            generation: shard.directory.allocateGeneration(),
             expectedPartitionCount: file.table.statistics.partitionCount, createdSeconds: shard.host.time.wallSeconds)
         let writer: SSTableWriter = try await SSTableWriter.create(
             in: shard.directory.folder, disk: shard.host.disk, options: options)

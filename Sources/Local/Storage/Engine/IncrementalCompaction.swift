@@ -84,7 +84,8 @@ struct IncrementalCompaction {
             time: shard.host.time, throttle: shard.throttle
         ) { [shard, table] in
             SSTableWriter.Options(
-                table: table.definition, form: shard.directory.sstableFormat, generation: shard.directory.allocateGeneration(),
+                table: table.definition, form: shard.directory.sstableFormat,
+                generation: shard.directory.allocateGeneration(),
                 expectedPartitionCount: 0)
         }
         job.pieceEnds = pieces.map(\.end)

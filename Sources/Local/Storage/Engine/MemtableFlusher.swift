@@ -199,7 +199,8 @@ final class MemtableFlusher: @unchecked Sendable {
     ) async throws(StorageError) -> LiveSSTable? {
         try await shard.directory.ensureManifest()
         let options = SSTableWriter.Options(
-            table: table.definition, form: shard.directory.sstableFormat, generation: shard.directory.allocateGeneration(),
+            table: table.definition, form: shard.directory.sstableFormat,
+            generation: shard.directory.allocateGeneration(),
             expectedPartitionCount: frozen.memtable.statistics.partitionCount, logPosition: frozen.flushed.value,
             createdSeconds: shard.host.time.wallSeconds)
         let writer: SSTableWriter = try await SSTableWriter.create(

@@ -154,7 +154,9 @@ struct ShardFolders {
 
     /// Returns nil if the shard has never had an SSTable. The manifest is created before the first one.
     private func readManifest(_ folder: String) async throws(StorageError) -> ShardManifest? {
-        guard let bytes = try await manifestFile(folder).read({ health.report(.restoredFromCopy($0)) }) else { return nil }
+        guard let bytes = try await manifestFile(folder).read({ health.report(.restoredFromCopy($0)) }) else {
+            return nil
+        }
         do throws(DecodingError) {
             return try ShardManifest(decoding: bytes)
         } catch {

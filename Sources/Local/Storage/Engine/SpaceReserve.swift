@@ -22,7 +22,9 @@ package struct SpaceReserve: Sendable {
     package func release() async {
         do throws(DiskError) {
             guard try await disk.kind(of: path) != nil else { return }
-            if try await disk.freeByteCount(directory) < SpaceReserve.minimumFreeByteCount { try await disk.remove(path) }
+            if try await disk.freeByteCount(directory) < SpaceReserve.minimumFreeByteCount {
+                try await disk.remove(path)
+            }
         } catch {
             // The operation that needs the space will report the error.
         }

@@ -226,7 +226,8 @@ extension StorageEngine {
             for table in tables where shard.table(table.id) == nil {
                 try await shard.create(table, isLogged: true)
             }
-            shard.maintenance.corruption.scrubber = BackgroundScrubber(shard, windowSeconds: shard.options.verifyWindowSeconds)
+            shard.maintenance.corruption.scrubber = BackgroundScrubber(
+                shard, windowSeconds: shard.options.verifyWindowSeconds)
             shard.maintenance.corruption.scrubber?.restart()
             try await shard.maintenance.indexBuilder.openIndexFiles()
             for id in shard.tableIDs {

@@ -78,7 +78,8 @@ extension StorageEngine {
                 let folder = "\(snapshotsFolder)/\(name)/\(entry)"
                 var snapshot = Snapshot(
                     name: name, keyspace: parts.keyspace, table: parts.table, tableID: parts.id,
-                    createdMilliseconds: 0, expiresMilliseconds: nil, byteCount: 0, exclusiveByteCount: 0, folder: folder)
+                    createdMilliseconds: 0, expiresMilliseconds: nil, byteCount: 0, exclusiveByteCount: 0,
+                    folder: folder)
                 try await measure(&snapshot, live)
                 found.append(snapshot)
             }

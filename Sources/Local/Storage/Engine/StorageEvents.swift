@@ -57,7 +57,9 @@ package enum StorageEvent: Sendable, Equatable {
         case .writesRejected: .refusal
         case .writesThrottled: .slowdown
         case .scrubberFailed: .patrol
-        case .writesAccepted, .writesUnthrottled, .tokensLost, .sstableRewritten, .corruptionResolved, .snapshotsEvicted: nil
+        case .writesAccepted, .writesUnthrottled, .tokensLost, .sstableRewritten, .corruptionResolved,
+            .snapshotsEvicted:
+            nil
         }
     }
 }

@@ -43,7 +43,8 @@ extension TableStore {
                 oldestSeconds: statistics.minLocalDeletionSeconds,
                 mayShadowOtherData: others.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
                     || memtables.contains { $0.statistics.minimumTimestamp <= statistics.maxTimestamp },
-                overlapsIncompleteRange: rangeState.corruptSSTables[file.generation] != nil || incompleteRanges.intersects(tokens)
+                overlapsIncompleteRange: rangeState.corruptSSTables[file.generation] != nil
+                    || incompleteRanges.intersects(tokens)
                     || rangeState.lostFiles.contains { $0.entry.tokens.overlaps(tokens) })
         }
     }

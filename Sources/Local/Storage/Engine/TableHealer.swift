@@ -152,7 +152,8 @@ struct TableHealer {
 
     /// Rewrites a corrupt SSTable, permanently accepting its data loss.
     func acceptLoss(_ generation: UInt64) async throws(StorageError) {
-        try await rewriteCorrupt(generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
+        try await rewriteCorrupt(
+            generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
     }
 
     /// Rewrites a corrupt SSTable without its lost tokens.
@@ -335,7 +336,8 @@ extension StorageEngine {
     }
 
     private func work(
-        on file: QuarantinedSSTable, _ body: @escaping @Sendable (ShardStore, TableStore) async throws(StorageError) -> Void
+        on file: QuarantinedSSTable,
+        _ body: @escaping @Sendable (ShardStore, TableStore) async throws(StorageError) -> Void
     ) async throws(StorageError) {
         let shard: ShardStore = shards[file.shard]
         try await LoopCall<Void>("fix a file", on: shard.loop, of: host) { () throws(StorageError) in

@@ -99,7 +99,8 @@ extension TableStore {
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         var expired: [LiveSSTable] = files.filter { file in
             let statistics: SSTableStatistics = file.table.statistics
-            return file.table.toleratedCorruption == nil && statistics.isAllDeletedOrExpiring && statistics.tombstoneCount > 0
+            return file.table.toleratedCorruption == nil && statistics.isAllDeletedOrExpiring
+                && statistics.tombstoneCount > 0
                 && statistics.maxLocalDeletionSeconds < purgeStart(of: file.entry.tokens)
         }
         while !expired.isEmpty {

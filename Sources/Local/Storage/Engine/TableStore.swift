@@ -234,7 +234,8 @@ public final class TableStore: @unchecked Sendable {
     private func clearCorruption(of removed: [UInt64], isReplaced: Bool) {
         let gone: [LiveSSTable] = sstables.filter { removed.contains($0.generation) }
         if isReplaced {
-            for file in gone where file.table.toleratedCorruption != nil || rangeState.corruptSSTables[file.generation] != nil {
+            for file in gone
+            where file.table.toleratedCorruption != nil || rangeState.corruptSSTables[file.generation] != nil {
                 shard.health.recordHealed()
             }
         }

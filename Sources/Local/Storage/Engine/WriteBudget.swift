@@ -32,7 +32,9 @@ struct WriteBudget {
 
     /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
-        guard let short = memory.bytesPerSecond(takenByteCount: usedByteCount) else { return compactionBackpressure.bytesPerSecond }
+        guard let short = memory.bytesPerSecond(takenByteCount: usedByteCount) else {
+            return compactionBackpressure.bytesPerSecond
+        }
         return min(short, compactionBackpressure.bytesPerSecond ?? .infinity)
     }
 

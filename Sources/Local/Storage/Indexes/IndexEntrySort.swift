@@ -64,7 +64,8 @@ enum IndexEntrySort {
     }
 
     /// Insertion sort. Returns false if it stops early because it needs too many moves.
-    private static func insertionSort(_ entries: UnsafeMutableBufferPointer<Entry>, _ records: UnsafeRawPointer) -> Bool {
+    private static func insertionSort(_ entries: UnsafeMutableBufferPointer<Entry>, _ records: UnsafeRawPointer) -> Bool
+    {
         var steps = 0
         for index in entries.indices.dropFirst() {
             let entry: Entry = unsafe entries[index]

@@ -64,7 +64,8 @@ struct NearestSearch {
         let hasDoubles: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
         self.resultLimit = max(1, min(command.placeLimit, NearestSearch.maximumCandidateCount))
         let keptCount: Int = resultLimit + (hasDoubles ? resultLimit / 4 : 0)
-        self.found = NearestNeighbors(limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDoubles: hasDoubles)
+        self.found = NearestNeighbors(
+            limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDoubles: hasDoubles)
         self.entryLimit = command.entryLimit
     }
 

@@ -248,7 +248,9 @@ struct IndexTermSearch {
             if placeCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }
-            if work.shouldYield(cursor, at: step, comparisonCount: comparisonCount), await !yieldWithinDeadline() { return false }
+            if work.shouldYield(cursor, at: step, comparisonCount: comparisonCount), await !yieldWithinDeadline() {
+                return false
+            }
             if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
         }
     }

@@ -142,7 +142,9 @@ extension TableStore {
         guard compactable.contains(where: { $0.maximumTimestamp <= cutoff }) else { return }
         await compactionLock.lockExclusive()
         defer { compactionLock.unlockExclusive() }
-        let expired: [LiveSSTable] = compactable.filter { $0.maximumTimestamp <= cutoff && $0.table.toleratedCorruption == nil }
+        let expired: [LiveSSTable] = compactable.filter {
+            $0.maximumTimestamp <= cutoff && $0.table.toleratedCorruption == nil
+        }
         guard let newest = expired.first?.maximumTimestamp, !compaction.isBlocked else { return }
         try await record(newest)
         if shard.isClosed || isDropped { return }

@@ -52,7 +52,9 @@ extension Memtable {
 
 extension TableStore {
     /// Whether the memtable is large enough that cache misses cost more than prefetching.
-    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.expectingByteCount }
+    public var isWorthExpecting: Bool {
+        memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.expectingByteCount
+    }
 
     /// Prefetches partitions that are about to be read or written. Hot.
     public func expect(_ tokens: Span<Token>) {

@@ -33,7 +33,8 @@ extension SSTable {
     private static func open(
         path: String, file: any DiskFile, clip: ClosedRange<Token>, of table: UUID?
     ) async throws(StorageError) -> SSTable {
-        let parts: SSTableMetadataReader = try await SSTableMetadataReader(path: path, file: file, tailByteCount: tailByteCount)
+        let parts: SSTableMetadataReader = try await SSTableMetadataReader(
+            path: path, file: file, tailByteCount: tailByteCount)
         let footer: SSTableFooter = parts.footer
         // Without statistics or a Bloom filter, assume that the SSTable may contain anything.
         var flaw: StorageError?

@@ -184,7 +184,8 @@ public final class SSTable: Sendable {
         guard location.offset >= 0, location.storedByteCount >= BlockEnvelope.trailerByteCount,
             location.storedByteCount <= byteCount, location.offset <= byteCount - location.storedByteCount
         else {
-            throw reportCorruption(BlockCorruption(offset: max(0, location.offset), reason: "an index points outside the file"))
+            throw reportCorruption(
+                BlockCorruption(offset: max(0, location.offset), reason: "an index points outside the file"))
         }
     }
 

@@ -168,7 +168,9 @@ package final class SSTableCursor: SourceCursor {
         self.skippedCorruption = nil
         var last: UInt64 = block?.ordinal(0) ?? .max
         if let block, !block.segment(0).flags.contains(.continuesBefore), last > skippedCorruption.ordinal { last -= 1 }
-        let (clip, end): (ClosedRange<Token>, Token) = (table.clip, Token(ordinal: max(last, skippedCorruption.ordinal)))
+        let (clip, end): (ClosedRange<Token>, Token) = (
+            table.clip, Token(ordinal: max(last, skippedCorruption.ordinal))
+        )
         let start = Token(ordinal: skippedCorruption.ordinal)
         guard clip.overlaps(start...end), !avoided.contains((start...end).clamped(to: clip)) else { return }
         stage = .ended
@@ -203,7 +205,8 @@ package final class SSTableCursor: SourceCursor {
                 }
             case .skip:
                 let end = ClusteringBound.afterEverything
-                let movement: BlockIndexCursor.Movement = try end.span.bytes.withUnsafeBytes { (end) throws(StorageError) in
+                let movement: BlockIndexCursor.Movement = try end.span.bytes.withUnsafeBytes {
+                    (end) throws(StorageError) in
                     try walk.seek(ordinal, key, end, &fetcher)
                 }
                 if !apply(movement, .afterPartition) { return .blocked }

@@ -113,7 +113,11 @@ package struct SSTableStatistics: Sendable, Equatable {
         while let cell = try reader.next() {
             addTimestamp(cell.timestamp)
             cellCount &+= 1
-            if cell.flags.rawValue & 0x03 != 0 { addDeletionTime(at: cell.seconds) } else { isAllDeletedOrExpiring = false }
+            if cell.flags.rawValue & 0x03 != 0 {
+                addDeletionTime(at: cell.seconds)
+            } else {
+                isAllDeletedOrExpiring = false
+            }
         }
     }
 }

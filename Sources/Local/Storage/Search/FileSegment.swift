@@ -37,7 +37,8 @@ final class FileSegment: TextSegment {
         defer { withExtendedLifetime(value) {} }
         var summaries: [SegmentSummary] = []
         for offset in stride(from: 0, to: value.bytes.count, by: SegmentSummary.byteCount) {
-            guard let summary = SegmentSummary(value.bytes, at: offset), summaries.count < TextEntries.maximumSegmentCount
+            guard let summary = SegmentSummary(value.bytes, at: offset),
+                summaries.count < TextEntries.maximumSegmentCount
             else { throw corruption(of: file) }
             summaries.append(summary)
         }

@@ -60,7 +60,9 @@ struct SegmentSummary {
 
     /// - Parameter documents: at least one, in order.
     init(_ documents: DocumentList) {
-        (documentCount, documentsPerChunk, tokenCount) = (documents.count, TextEntries.documentsPerChunk, documents.tokenCount)
+        (documentCount, documentsPerChunk, tokenCount) = (
+            documents.count, TextEntries.documentsPerChunk, documents.tokenCount
+        )
         tokens = documents.token(of: 0)...documents.token(of: documents.count - 1)
     }
 

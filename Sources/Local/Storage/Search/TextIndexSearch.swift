@@ -128,7 +128,8 @@ struct TextIndexSearch {
         of segment: any TextSegment, to found: inout IndexMatches, _ wantedCount: inout Int
     ) async throws(StorageError) {
         let documents: Range<Int> = try await segment.documents(in: slice)
-        guard !documents.isEmpty, let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
+        guard !documents.isEmpty,
+            let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
         else { return }
         var document: Int = matcher.firstMatch(from: documents.lowerBound)
         while document < documents.upperBound, wantedCount > 0, !budget.isAborted {
@@ -201,8 +202,7 @@ struct TextIndexSearch {
         }
     }
 
-    private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestRows) async
-    {
+    private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestRows) async {
         let slice: ClusteringSlice = self.slice
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in

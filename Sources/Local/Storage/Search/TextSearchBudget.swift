@@ -19,7 +19,9 @@ struct TextSearchBudget {
         (self.time, self.deadlineNanoseconds) = (time, command.deadlineNanoseconds)
         self.isAborted = time.monotonicNanoseconds >= deadlineNanoseconds
         self.expansionsLeft = command.entryLimit
-        if case .one = command.partitions { expansionsLeft = min(expansionsLeft, TextSearchBudget.partitionExpansionLimit) }
+        if case .one = command.partitions {
+            expansionsLeft = min(expansionsLeft, TextSearchBudget.partitionExpansionLimit)
+        }
     }
 
     mutating func count(_ steps: Int) async {

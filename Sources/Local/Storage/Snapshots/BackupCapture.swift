@@ -42,7 +42,8 @@ extension StorageEngine {
         }
         let found: [BackupCapture] = parts.compactMap(\.self)
         guard found.count == shards.count else { return nil }
-        return BackupCapture(files: found.flatMap(\.files), incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
+        return BackupCapture(
+            files: found.flatMap(\.files), incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
     }
 }
 

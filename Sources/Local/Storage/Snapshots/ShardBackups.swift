@@ -130,14 +130,16 @@ final class ShardBackups: @unchecked Sendable {
     func keepRecoverable(
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
-        try await keepLinks(files.map { ($0.table.path, SnapshotFileName.of($0, shard: index)) }, of: table, for: reason)
+        try await keepLinks(
+            files.map { ($0.table.path, SnapshotFileName.of($0, shard: index)) }, of: table, for: reason)
     }
 
     /// Links an SSTable that could not be opened into a safety snapshot, if it exists.
     func keepRecoverable(unopened file: CorruptSSTable, of table: TableStore) async throws(StorageError) {
         // A file that the disk cannot even look up must not block self-healing.
         guard file.entry.byteCount > 0, case .file? = try? await host.disk.kind(of: file.path) else { return }
-        let name: String = SnapshotFileName.of(generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
+        let name: String = SnapshotFileName.of(
+            generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
         try await keepLinks([(file.path, name)], of: table, for: .corrupt)
     }
 

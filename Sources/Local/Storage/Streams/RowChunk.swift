@@ -33,7 +33,9 @@ struct RowChunk {
         self.bytes = bytes
         self.flags = ChunkFlags(rawValue: first)
         self.isInPartition = flags.contains(.continues)
-        if flags.isSuperset(of: [.endsInPartition, .isLast]) { throw .invalid(offset: 0, what: "a last chunk that is cut") }
+        if flags.isSuperset(of: [.endsInPartition, .isLast]) {
+            throw .invalid(offset: 0, what: "a last chunk that is cut")
+        }
     }
 
     /// Returns the next part, or `.end`.

@@ -108,7 +108,8 @@ struct ShardCapture: Sendable {
                 rowSources.append(file.table)
                 if let lost = damaged.lost, !lost.isEmpty {
                     avoided[file.table.path] = lost.union(foreign)
-                    incompleteRanges = incompleteRanges.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
+                    incompleteRanges = incompleteRanges.union(
+                        TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
                 }
             } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
                 // An imported SSTable may have a newer format that peers cannot read yet.

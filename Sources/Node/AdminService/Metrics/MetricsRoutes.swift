@@ -77,7 +77,8 @@ final class MetricsRoutes: Sendable {
 
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
         if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
-        let made = MetricsLabels(StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)), epoch: metadata.schema.epoch)
+        let made = MetricsLabels(
+            StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)), epoch: metadata.schema.epoch)
         labels.withLock { $0 = made }
         return made
     }

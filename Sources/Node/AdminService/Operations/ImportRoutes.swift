@@ -11,9 +11,9 @@ import LiveImport
 import NodeCore
 import Primitives
 import Query
+import SSTableTools
 import Storage
 import Synchronization
-import SSTableTools
 import Views
 
 /// Imports SSTables. Those of a snapshot of this cluster are linked as they are. Cassandra's, and those imported

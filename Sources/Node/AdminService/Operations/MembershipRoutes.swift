@@ -60,7 +60,9 @@ struct MembershipRoutes: Sendable {
     private var changeRoutes: [AdminRoute] {
         [
             .get("/ring/changes") { (_) throws(AdminFailure) in
-                .record(["changes": .array(try await self.ringChanges()), "given_up": .array(try self.declaredDeadNodes())])
+                .record([
+                    "changes": .array(try await self.ringChanges()), "given_up": .array(try self.declaredDeadNodes()),
+                ])
             },
             .work("/ring/resume") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)

@@ -149,7 +149,9 @@ struct DashboardRoutes: Sendable {
         }
         let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
         let wanted: [UUID] = tables.map(\.id)
-        let figures = try await withAdminFailure { try await parts.engine.tableMetrics(of: wanted, withPartitions: false) }
+        let figures = try await withAdminFailure {
+            try await parts.engine.tableMetrics(of: wanted, withPartitions: false)
+        }
         let sorted: [Int] = tables.indices.sorted { left, right in
             let (first, second): (Double, Double) = (
                 measure(figures.statistics[left], figures.meters[left]),

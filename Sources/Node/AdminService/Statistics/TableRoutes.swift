@@ -71,7 +71,8 @@ final class TableRoutes: Sendable {
     private func tableStatistics(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let names: [String] = request.parameters("name")
         let ignores: Bool = request.flag("ignore")
-        var tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        var tables: [TableDefinition] = StoredTables.all(
+            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         let count: Int = tables.count
         for name in names {
             guard tables.contains(where: { $0.keyspace == name || "\($0.keyspace).\($0.name)" == name }) else {
@@ -211,7 +212,8 @@ final class TableRoutes: Sendable {
 
     private func rangeKeySample() async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
-        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)).map(\.id)
+        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)).map(
+            \.id)
         let tokens: [Int64] = try await withAdminFailure { try await engine.boundaryTokens(of: ids) }
         return .record(["tokens": .texts(tokens.map { String($0) })])
     }

@@ -77,7 +77,8 @@ struct ClusterStatus: ClusterReporting {
                     downCount: members.count { $0.datacenter == name && !live.contains($0) })
             },
             releaseVersions: ClusterStatus.holders(releases),
-            keyspaces: LiveSchema.withLocalKeyspaces(metadata.schema).sortedKeyspaces.filter { !$0.isVirtual }.map { keyspace in
+            keyspaces: LiveSchema.withLocalKeyspaces(metadata.schema).sortedKeyspaces.filter { !$0.isVirtual }.map {
+                keyspace in
                 ClusterReport.Keyspace(
                     name: keyspace.name, replicationClass: Ownership.className(keyspace),
                     options: keyspace.replication.filter { $0.key != "class" }

@@ -14,7 +14,9 @@ extension SystemViewRows {
         for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
             let indexes: [ColumnIndex] = table.indexes
             if indexes.isEmpty || table.isChangeLog { continue }
-            let states: [String: IndexState] = try await withAdminFailure { try await engine.indexStates(table: table.id) }
+            let states: [String: IndexState] = try await withAdminFailure {
+                try await engine.indexStates(table: table.id)
+            }
             for found in indexes where all || found.index.family == .attached {
                 let state: IndexState = states[found.index.name] ?? IndexState()
                 let type: CQLType = found.column.type

@@ -126,7 +126,8 @@ struct SystemViewRows: Sendable {
     }
 
     private func compactionRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(
+            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         return try await tableRoutes.figures(of: tables).map { figures in
             let statistics: TableStatistics = figures.statistics
             let name: String = figures.table.options.compaction["class"] ?? ""
@@ -210,7 +211,8 @@ struct SystemViewRows: Sendable {
     // MARK: Tables
 
     private func tableRows(_ view: String) async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(
+            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
         let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
         let requests: [UUID: TableRequests] =
             view.hasPrefix("coordinator") ? try await statistics.requests(byTable: true).byTable : [:]

@@ -143,7 +143,8 @@ struct RestoreDriver {
         {
             throw BackupError.invalid(
                 "The table \(table.keyspace).\(table.name) was created with COMPACT STORAGE, which needs formats "
-                    + "\(FormatVersion.compactTables). The cluster writes \(metadata.formats): finish the upgrade first.")
+                    + "\(FormatVersion.compactTables). The cluster writes \(metadata.formats): finish the upgrade first."
+            )
         }
         if metadata.formats < .transactionalModes,
             let table = staged.tables.first(where: { $0.options.transactionalMode != .off })

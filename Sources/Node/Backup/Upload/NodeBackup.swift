@@ -45,7 +45,9 @@ struct NodeBackup {
         var sent: Int = 0
         // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
-            let uploads: [SSTableUploader.Upload?] = try await context.map(captured.files, width: NodeBackup.uploadCount) {
+            let uploads: [SSTableUploader.Upload?] = try await context.map(
+                captured.files, width: NodeBackup.uploadCount
+            ) {
                 try await uploader.store($0)
             }
             let corrupt: TokenRanges = TokenRanges(zip(captured.files, uploads).filter { $1 == nil }.map(\.0.tokens))

@@ -111,7 +111,8 @@ private final class ForwardedTrip: @unchecked Sendable {
     init(_ session: Session, to executor: ShardExecutor) {
         self.session = session
         self.executor = executor
-        self.admissionTimeoutNanoseconds = session.inFlight.throwsOnOverload ? 0 : ReplicaShard.admissionTimeoutNanoseconds
+        self.admissionTimeoutNanoseconds =
+            session.inFlight.throwsOnOverload ? 0 : ReplicaShard.admissionTimeoutNanoseconds
     }
 
     /// Reads that do not fit into the shard's time slice are returned unexecuted, since only the session knows whether

@@ -258,7 +258,9 @@ extension Session: DurabilityWaiter, FastObserver {
     ///
     /// Hot: one clock read per request.
     @inline(__always)
-    func recordResponse(_ kind: RequestKind, _ tag: RequestTag) { recordResponse(kind, tag, now: time.monotonicNanoseconds) }
+    func recordResponse(_ kind: RequestKind, _ tag: RequestTag) {
+        recordResponse(kind, tag, now: time.monotonicNanoseconds)
+    }
 
     private func recordResponse(_ kind: RequestKind, _ tag: RequestTag, now: UInt64) {
         let duration: UInt64 = tag.elapsedNanoseconds(now)

@@ -310,7 +310,8 @@ struct LoginAttempts {
     private mutating func forgetOld(_ now: UInt64) {
         guard addresses.count > 10_000 else { return }
         addresses = addresses.filter {
-            $0.value.runningCount > 0 || now &- $0.value.lastFailureNanoseconds < LoginAttempts.failureWindowNanoseconds / 15
+            $0.value.runningCount > 0
+                || now &- $0.value.lastFailureNanoseconds < LoginAttempts.failureWindowNanoseconds / 15
         }
     }
 }

@@ -111,7 +111,8 @@ struct InitialSuperuser {
             if !identity.isEmpty { after.access.bind(identity, to: name) }
             return after
         }
-        guard let known = decided.access.roles[reset ?? InitialSuperuser.name]?.passwordHash, let hashing = host.passwords
+        guard let known = decided.access.roles[reset ?? InitialSuperuser.name]?.passwordHash,
+            let hashing = host.passwords
         else {
             return false
         }

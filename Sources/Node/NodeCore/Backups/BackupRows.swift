@@ -26,7 +26,8 @@ package struct BackupRows: Sendable {
                 "id": .uuid(job.id), "kind": .text(request.kind.rawValue), "scope": hasScope ? .text(scope) : nil,
                 "destination": .text(request.destination.description), "state": .text(job.state.rawValue),
                 "started": Self.time(job.createdMicroseconds), "ended": Self.time(job.endedMicroseconds),
-                "backup": job.outcome.backup.map(VirtualTableValue.uuid), "transferred_bytes": .bigint(progress.doneByteCount),
+                "backup": job.outcome.backup.map(VirtualTableValue.uuid),
+                "transferred_bytes": .bigint(progress.doneByteCount),
                 "total_bytes": .bigint(job.hasEnded ? job.outcome.byteCount : progress.totalByteCount),
                 "message": .text(notes.joined(separator: " ")),
             ])
@@ -108,7 +109,9 @@ package struct BackupRows: Sendable {
         }
     }
 
-    private static func time(_ microseconds: Int64?) -> VirtualTableValue? { microseconds.map { .timestamp($0 / 1_000) } }
+    private static func time(_ microseconds: Int64?) -> VirtualTableValue? {
+        microseconds.map { .timestamp($0 / 1_000) }
+    }
 
     /// Formats a duration in the largest unit that represents it exactly.
     private static func duration(_ microseconds: Int64) -> VirtualTableValue {

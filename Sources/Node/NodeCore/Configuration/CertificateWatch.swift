@@ -28,7 +28,9 @@ struct CertificateWatch: Sendable {
                 do throws(CancellationError) {
                     try await host.time.sleep(for: CertificateWatch.interval)
                 } catch { return }
-                for (end, change) in await certificates.reloadChanged() { report(news.changed(change, of: end.port), of: end) }
+                for (end, change) in await certificates.reloadChanged() {
+                    report(news.changed(change, of: end.port), of: end)
+                }
             }
         }
     }
@@ -85,7 +87,8 @@ struct CertificateLogPolicy {
     /// - Parameter now: seconds since the Unix epoch.
     mutating func checkExpiry(_ end: NodeCertificates.CertificateExpiry, at now: Int64) -> Message? {
         guard end.seconds - now < CertificateLogPolicy.warningSeconds else { return nil }
-        if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateLogPolicy.warningInterval {
+        if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateLogPolicy.warningInterval
+        {
             return nil
         }
         warnings[end.port] = (end.seconds, now)

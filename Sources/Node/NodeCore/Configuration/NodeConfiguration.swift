@@ -26,7 +26,8 @@ package struct NodeConfiguration: Sendable {
             throw ConfigurationError("Unknown setting \(name).\(Settings.suggestion(on: name))")
         }
         guard let value = setting.value(of: text) else {
-            throw ConfigurationError("Invalid value \"\(text)\" for setting \(name): expected \(setting.expectedFormat).")
+            throw ConfigurationError(
+                "Invalid value \"\(text)\" for setting \(name): expected \(setting.expectedFormat).")
         }
         if setting == .defaultCompaction { _ = try NodeConfiguration.compaction(value) }
         if setting == .backupDestinations { _ = try NodeConfiguration.backupDestinations(value) }

@@ -116,7 +116,8 @@ extension NodeConfiguration {
             }
         }
         let authorizer: String = self[.authorizer]
-        options.enforcesPermissions = authorizer.isEmpty ? !options.methods.isEmpty : authorizer == "CassandraAuthorizer"
+        options.enforcesPermissions =
+            authorizer.isEmpty ? !options.methods.isEmpty : authorizer == "CassandraAuthorizer"
         if options.enforcesPermissions, options.methods.isEmpty {
             throw ConfigurationError(
                 "CassandraAuthorizer requires clients to log in, so it cannot be used with AllowAllAuthenticator: set "

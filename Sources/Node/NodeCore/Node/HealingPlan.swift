@@ -170,7 +170,8 @@ struct HealingPlan: Sendable {
                 lasting = lasting ?? .onlyReplica
             } else if !piece.tokens.runs.allSatisfy({ whole.contains($0) }) {
                 lasting = .noCompleteReplica
-                missing.formUnion(piece.departing.filter { $0 != local && lacking[$0] == nil && !declaredDead.contains($0) })
+                missing.formUnion(
+                    piece.departing.filter { $0 != local && lacking[$0] == nil && !declaredDead.contains($0) })
             }
         }
         return missing.isEmpty ? lasting : .unavailable(missing.sorted())

@@ -99,7 +99,9 @@ package final class NodeMessages: Sendable {
             log.debug("Internode connection closed", metadata: ["host.id": "\(node)", "lane": "\(lane)"])
             gossip?.connectionBroke(node)
         case .unreachable(let node, let lane, let error):
-            if listeners.tlsMismatches.withLock({ $0.isPersistentSecurityFailure(of: node, error, time.monotonicNanoseconds) }),
+            if listeners.tlsMismatches.withLock({
+                $0.isPersistentSecurityFailure(of: node, error, time.monotonicNanoseconds)
+            }),
                 case .insecure(let fault) = error
             {
                 warn(of: fault, ["host.id": "\(node)"], listeners, time, log)

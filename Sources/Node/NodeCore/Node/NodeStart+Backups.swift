@@ -4,7 +4,8 @@ import Storage
 extension NodeStart {
     /// Starts archiving, which must happen before the node accepts writes.
     func openBackups(
-        _ place: ClusterMembership, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair, _ staging: RestoreStaging
+        _ place: ClusterMembership, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair,
+        _ staging: RestoreStaging
     ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
         var s3: [String: String] = [:]

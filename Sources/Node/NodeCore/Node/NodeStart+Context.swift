@@ -10,7 +10,8 @@ import Query
 extension NodeStart {
     /// Gives statements access to the parts of the node other than its data.
     func makeContext(
-        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ watch: ClusterWatch, _ sessions: [any ClientSessions],
+        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ watch: ClusterWatch,
+        _ sessions: [any ClientSessions],
         _ authenticator: Authenticator, _ admin: any NodeManagement
     ) async throws -> NodeContext {
         let description = LocalNodeDescription(

@@ -68,7 +68,9 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: ClusterMembership) async throws -> Member {
+    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: ClusterMembership) async throws
+        -> Member
+    {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
         let found: [Member] = known.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)

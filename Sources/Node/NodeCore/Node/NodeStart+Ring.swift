@@ -84,7 +84,9 @@ extension NodeStart {
     }
 
     /// Returns once this node owns its tokens and has their data.
-    func acquireTokens(_ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges) async throws {
+    func acquireTokens(_ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges)
+        async throws
+    {
         let id = NodeID(local.hostID)
         guard let known = place.metadata.current else { throw MetadataFailure.notStarted }
         let end: RingChangeOutcome
@@ -221,7 +223,9 @@ actor DecommissionDrain {
         let delivered: Int = await delivery.currentCounters().delivered
         if byteCount < wait.least { sinceMicroseconds = host.time.wallMicroseconds }
         if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
-            (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered)
+            (wait, deliveredCount) = (
+                (min(byteCount, wait.least), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered
+            )
         }
         let amount: String =
             byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"

@@ -76,7 +76,8 @@ struct NodeStart {
         admin.attach(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)
         let sessions: [any ClientSessions] = transport.sessions
-        let watch = ClusterWatch(local: NodeID(local.hostID), time: host.time, tell: NodeStart.eventBroadcaster(sessions, host))
+        let watch = ClusterWatch(
+            local: NodeID(local.hostID), time: host.time, tell: NodeStart.eventBroadcaster(sessions, host))
         let context = try await makeContext(local, place, data, watch, sessions, authenticator, admin)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: data.coordination,
@@ -117,7 +118,8 @@ struct NodeStart {
 
     /// Acquires the node's token ranges, and starts accepting clients.
     private func serve(
-        _ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext, _ changes: NodeChanges
+        _ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext,
+        _ changes: NodeChanges
     )
         async throws -> Node
     {
@@ -219,7 +221,9 @@ struct NodeStart {
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
-        for case .corrupt(let path, let reason) in await DurableRecord.restoreCorrupt(in: folder + "/metadata", disk: host.disk) {
+        for case .corrupt(let path, let reason) in await DurableRecord.restoreCorrupt(
+            in: folder + "/metadata", disk: host.disk)
+        {
             log.warning(
                 "Restored a corrupt file from its redundant copy",
                 metadata: ["path": "\(path)", "reason": "\(reason)"])
@@ -254,7 +258,9 @@ struct NodeStart {
         }
     }
 
-    private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws -> ClusterMembership {
+    private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws
+        -> ClusterMembership
+    {
         let wanted = try await NodeAddresses.resolve(
             configuration[.listenAddress], configuration[.storagePort], host)
         let wantedNative = try await NodeAddresses.resolve(

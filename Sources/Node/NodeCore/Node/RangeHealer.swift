@@ -414,7 +414,9 @@ package final class RangeHealer: Sendable {
         if fetched.values.allSatisfy(\.lacking.isEmpty) { return .none }
         let filling: [NodeID] = await parts.gossip.endpoints()
             .filter { NodeHealth($0[.condition] ?? "").isFilling }.map(\.id)
-        let own: [QuarantinedSSTable] = parts.engine.health.setAside.filter { $0.table == table && $0.gainedSeconds == nil }
+        let own: [QuarantinedSSTable] = parts.engine.health.setAside.filter {
+            $0.table == table && $0.gainedSeconds == nil
+        }
         let remote: [ClosedRange<Token>] = fetched.filter { !filling.contains($0.key) }.flatMap(\.value.lacking.runs)
         return TokenRanges(own.flatMap(\.incompleteRanges.runs) + remote)
     }

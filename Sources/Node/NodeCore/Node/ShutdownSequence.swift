@@ -6,7 +6,8 @@ final class ShutdownSequence: Sendable {
     /// shutdown. Everything that writes stops before storage.
     enum Part: Int, CaseIterable {
         case guardrails
-        case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery, ring,
+        case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery,
+            ring,
             healer, streams, views, changes, metadata
         case messages, archive, hints, storage, dataDirectory
     }

@@ -41,7 +41,9 @@ struct UpgradeWatch {
                 announce(next, due)
             }
             let waited: Duration = .nanoseconds(Int64(clamping: now &- (seen?.at ?? now)))
-            if waited >= parts.upgradeDelay, standing.proposer == NodeID(parts.local.hostID) { await upgradeFormats(standing) }
+            if waited >= parts.upgradeDelay, standing.proposer == NodeID(parts.local.hostID) {
+                await upgradeFormats(standing)
+            }
         }
     }
 

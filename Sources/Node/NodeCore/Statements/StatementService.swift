@@ -69,7 +69,9 @@ package final class StatementService: @unchecked Sendable {
     ///
     /// - Throws: if the role no longer exists, or may not log in from `address`.
     package func login(as role: String, from address: SocketAddress) throws(CQLError) -> Login {
-        guard let known = authenticator.rules.roles[role], let login = login(of: role) else { throw Principal.anonymous }
+        guard let known = authenticator.rules.roles[role], let login = login(of: role) else {
+            throw Principal.anonymous
+        }
         if let refusal = authenticator.refusal(of: known, from: address) { throw refusal }
         return login
     }
@@ -78,7 +80,8 @@ package final class StatementService: @unchecked Sendable {
     package func login(after earlier: Login, from address: SocketAddress) throws(CQLError) -> Login {
         let role: String = earlier.principal.role
         // A role that was dropped and recreated is a different role.
-        guard authenticator.rules.roles[role]?.creationEpoch == earlier.principal.rules.roles[role]?.creationEpoch else {
+        guard authenticator.rules.roles[role]?.creationEpoch == earlier.principal.rules.roles[role]?.creationEpoch
+        else {
             throw Principal.anonymous
         }
         return try login(as: role, from: address)

@@ -32,7 +32,8 @@ struct BackupRunPlan {
             nodeCount: generator.pick((1...5).filter { $0 != nodeCount }), copyCount: 1 + generator.below(3))
         self.otherShardCount = 1 + generator.below(3)
         var faults: FaultPlan = options.plan ?? BackupRunPlan.faults(&generator, shape.nodeCount, length)
-        if options.injectsCorruption ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0 {
+        if options.injectsCorruption ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0
+        {
             faults = faults.addingCorruption(&generator, nodeCount: shape.nodeCount, lengthMilliseconds: length)
         }
         self.faults = faults

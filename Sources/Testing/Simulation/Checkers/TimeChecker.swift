@@ -24,7 +24,9 @@ package struct WritePair: Sendable {
             self.ended = ended
         }
 
-        var summary: String { "write at node \(node + 1), \(time.rawValue), \(began / 1_000) µs to \(ended / 1_000) µs" }
+        var summary: String {
+            "write at node \(node + 1), \(time.rawValue), \(began / 1_000) µs to \(ended / 1_000) µs"
+        }
     }
 
     package let first: Write
@@ -86,14 +88,17 @@ package struct TimeChecker: Sendable {
             abs(one - other) < TimeChecker.maximumSkewMicroseconds
         else { return false }
         if isLongAfter { return true }
-        return areSteady && (isQuiet || (abs(one - other) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)))
+        return areSteady
+            && (isQuiet || (abs(one - other) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)))
     }
 
     /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
     private func steady(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
         let learned: UInt64 = start > TimeChecker.learningNanoseconds ? start - TimeChecker.learningNanoseconds : 0
         let stretches: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
-        guard stretches.count == 1, stretches[0].upperBound - stretches[0].lowerBound <= TimeChecker.toleranceMicroseconds else {
+        guard stretches.count == 1,
+            stretches[0].upperBound - stretches[0].lowerBound <= TimeChecker.toleranceMicroseconds
+        else {
             return nil
         }
         return stretches[0].upperBound
@@ -103,7 +108,8 @@ package struct TimeChecker: Sendable {
     private func areClean(until end: UInt64) -> Bool {
         clocks.allSatisfy { clock in
             clock.ahead(from: 0, to: end).allSatisfy { stretch in
-                let isRight: Bool = max(abs(stretch.lowerBound), abs(stretch.upperBound)) <= TimeChecker.toleranceMicroseconds
+                let isRight: Bool =
+                    max(abs(stretch.lowerBound), abs(stretch.upperBound)) <= TimeChecker.toleranceMicroseconds
                 return isRight || stretch.lowerBound > 600_000 || stretch.upperBound < -600_000
             }
         }

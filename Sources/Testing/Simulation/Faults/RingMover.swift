@@ -93,7 +93,9 @@ final class RingMover: @unchecked Sendable {
 
     /// Picks a node in the spare's datacenter for the spare to replace.
     private func nodeToReplace(for spare: Int) -> Int? {
-        let found: [Int] = cluster.present.filter { shape.locations[$0].datacenter == shape.locations[spare].datacenter }
+        let found: [Int] = cluster.present.filter {
+            shape.locations[$0].datacenter == shape.locations[spare].datacenter
+        }
         return found.isEmpty ? nil : found[generator.below(found.count)]
     }
 
@@ -139,7 +141,9 @@ final class RingMover: @unchecked Sendable {
     private func move(_ node: Int) async {
         let tokens: Set<Token> = Set((0..<RingMover.tokenCount).map { _ in Token(Int64(bitPattern: generator.next())) })
         clock.note("node\(node + 1) takes other tokens")
-        let order: RingCommandHandle = startOperation("move", at: cluster.nodes[node]) { _ = try await $0.move(to: Array(tokens)) }
+        let order: RingCommandHandle = startOperation("move", at: cluster.nodes[node]) {
+            _ = try await $0.move(to: Array(tokens))
+        }
         for _ in 0..<RingMover.timeoutStepCount {
             await rest(1)
             if order.hasEnded, let known = someNode(), !known.isRingChanging { return }

@@ -41,7 +41,8 @@ final class OperatorSite: @unchecked Sendable {
     static let cleanupMilliseconds = 65_000
 
     init(
-        _ plan: OperatorPlan, _ cluster: SimulatedCluster, _ console: OperatorConsole, _ keeper: SimulatedNodeSupervisor,
+        _ plan: OperatorPlan, _ cluster: SimulatedCluster, _ console: OperatorConsole,
+        _ keeper: SimulatedNodeSupervisor,
         _ traffic: ClientTraffic, _ clock: HistoryClock, _ generator: inout SeededGenerator
     ) throws {
         self.cluster = cluster

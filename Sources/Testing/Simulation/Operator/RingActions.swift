@@ -163,7 +163,8 @@ struct RingActions {
         try await console.underFaults(seconds: RingActions.removalSeconds) {
             for node in nodes {
                 let bootstraps: Bool = !site.generator.oneIn(3)
-                let successor: Int = try site.startNode(in: site.nodeDatacenters[node], bootstraps: bootstraps, replacing: node)
+                let successor: Int = try site.startNode(
+                    in: site.nodeDatacenters[node], bootstraps: bootstraps, replacing: node)
                 if node.isMultiple(of: 2) { copyCommitLog(from: node, to: successor) }
             }
         }
@@ -189,7 +190,9 @@ struct RingActions {
             let ids: [UUID] = destroy(nodes)
             try await console.command(.post, "/ring/recovervoters", ids.map { ("node", "\($0)") })
             try await console.underFaults(seconds: RingActions.removalSeconds) {
-                for node in nodes { try site.startNode(in: site.nodeDatacenters[node], bootstraps: true, replacing: node) }
+                for node in nodes {
+                    try site.startNode(in: site.nodeDatacenters[node], bootstraps: true, replacing: node)
+                }
             }
             try await console.waitForStableRing()
             site.traffic.noteQuorumLoss()

@@ -30,7 +30,8 @@ package struct RunReport: Sendable {
         let kinds: String = work.map(\.rawValue).joined(separator: ",")
         let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
         let restores: String = restoreCounts.map { "restores \($0.backups) as-of \($0.times) " } ?? ""
-        return "seed \(seed) \(hasPassed ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.replicationSummary) "
+        return
+            "seed \(seed) \(hasPassed ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.replicationSummary) "
             + "work \(kinds) \(steps)\(restores)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 

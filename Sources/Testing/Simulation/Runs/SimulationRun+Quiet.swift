@@ -13,7 +13,8 @@ extension SimulationRun {
 
     func settle() async {
         driver.heal()
-        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringTryCount, { mover.isSettled }) {
+        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringTryCount, { mover.isSettled })
+        {
             return
         }
         guard await waitForNodes() else { return }

@@ -235,9 +235,13 @@ package final class SimulationRun: @unchecked Sendable {
 
     private func work(_ client: WorkloadClient) async {
         while !isStopping {
-            if !weightedWorkloads.isEmpty { await weightedWorkloads[client.generator.below(weightedWorkloads.count)].act(client) }
+            if !weightedWorkloads.isEmpty {
+                await weightedWorkloads[client.generator.below(weightedWorkloads.count)].act(client)
+            }
             // Only one client changes the schema.
-            if let schema, client.number == 1, weightedWorkloads.isEmpty || client.generator.oneIn(12) { await schema.act(client) }
+            if let schema, client.number == 1, weightedWorkloads.isEmpty || client.generator.oneIn(12) {
+                await schema.act(client)
+            }
             await client.rest(40)
         }
     }

@@ -36,7 +36,8 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         let present: [Int] = cluster.present
         let node: Int = present[client.generator.below(present.count)]
         let user: String = AccessDirectory.users[client.generator.below(AccessDirectory.users.count)]
-        let right: AccessPermission = AccessDirectory.permissions[client.generator.below(AccessDirectory.permissions.count)]
+        let right: AccessPermission = AccessDirectory.permissions[
+            client.generator.below(AccessDirectory.permissions.count)]
         let way: Int = client.generator.below(5)
         if client.generator.oneIn(8) { logIn(user, at: node, client, stays: false) }
         if await visits.use(right, user, at: node, client, way: way) { return }

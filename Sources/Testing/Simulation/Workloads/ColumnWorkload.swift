@@ -84,7 +84,8 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         var tickets: [HistoryRecorder<ColumnAction, ColumnResult>.Ticket] = []
         var names: [String] = ["k"]
         var values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: key)]
-        let chosen: [Int] = columns.filter { $0 == 0 || columnExists[$0 - 1] }.filter { _ in !client.generator.oneIn(3) }
+        let chosen: [Int] = columns.filter { $0 == 0 || columnExists[$0 - 1] }.filter { _ in !client.generator.oneIn(3)
+        }
         guard !chosen.isEmpty else { return }
         for column in chosen {
             nextValue += 1

@@ -85,7 +85,8 @@ final class UserSessions: @unchecked Sendable {
     /// - Parameter way: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
     /// - Returns: whether there was a connection and a response.
     @discardableResult
-    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool {
+    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool
+    {
         let place = SessionKey(node: node, user: user)
         guard let connection = connections[place], connection.isOpen else {
             connections[place] = nil

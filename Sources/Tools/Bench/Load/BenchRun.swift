@@ -135,7 +135,8 @@ package struct BenchRun: Sendable {
         }
         if let objective = plan.objective {
             var search: RateSearch = RateSearch(
-                phase: variants[0].phase, objective: objective, logProgress: logProgress, findings: measured[0].counts.findings)
+                phase: variants[0].phase, objective: objective, logProgress: logProgress,
+                findings: measured[0].counts.findings)
             return [try await search.run(plan.extent, variants[0].checkers)]
         }
         for (index, extent) in ComparisonSchedule.turns(of: plan.extent, runCount: variants.count) {
@@ -154,7 +155,9 @@ package struct BenchRun: Sendable {
         let control: CQLConnection = try await ClusterSurvey.connect(plan, on: host).control
         defer { control.close() }
         let schema: LoadSchema = LoadSchema(plan: plan, control: control)
-        if let warning = try await schema.disableSnapshot(site.workload, host.time) { logProgress("warning: \(warning)") }
+        if let warning = try await schema.disableSnapshot(site.workload, host.time) {
+            logProgress("warning: \(warning)")
+        }
         try await schema.drop(site.workload)
     }
 
@@ -170,7 +173,8 @@ package struct BenchRun: Sendable {
             throw BenchError("\(cluster)The server requires authentication", wantsLogin: true)
         } catch let error as ClientError {
             // With several nodes, the error may come from any of them.
-            throw BenchError((plan.otherTargets.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
+            throw BenchError(
+                (plan.otherTargets.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
         }
     }
 }

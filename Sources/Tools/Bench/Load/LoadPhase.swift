@@ -186,7 +186,9 @@ struct LoadPhase: Sendable {
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
             if counts.hasProgress || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
-            if now &- answeredAt >= LoadPhase.silenceLimit + requestInterval(rate, extent, after: elapsed) { stop.timeOut() }
+            if now &- answeredAt >= LoadPhase.silenceLimit + requestInterval(rate, extent, after: elapsed) {
+                stop.timeOut()
+            }
             measured.counts.add(counts)
             measured.histogramLines += histogramLines(counts, seconds.interval(clock))
             measured.series.append(seconds.end(counts, clock))
@@ -319,7 +321,8 @@ struct LoadPhase: Sendable {
             var offset: UInt64 = UInt64(Double(index) * 1e9 / max(rate, plan.lastRate ?? rate))
             // A counted run ends with its last response, so it would be one interval short and exceed its rate.
             if case .requests = extent { offset += UInt64(1e9 / rate) }
-            load.schedule = RequestSchedule(startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)
+            load.schedule = RequestSchedule(
+                startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)
         }
         load.routes = site.routes
         load.checker = checker

@@ -75,7 +75,8 @@ struct LoadSchema: Sendable {
 
     /// Rejects a keyspace that contains application tables, unless `--join-others` is given.
     private func checkForOtherTables() async throws {
-        guard !plan.allowsOtherTables, let other = try await tables(plan.keyspace).first(where: { !WorkloadPlan.isBenchmarkTable($0) })
+        guard !plan.allowsOtherTables,
+            let other = try await tables(plan.keyspace).first(where: { !WorkloadPlan.isBenchmarkTable($0) })
         else { return }
         throw BenchError(
             "The keyspace \(plan.keyspace) contains non-benchmark tables, such as \(other). Use --join-others "

@@ -420,7 +420,8 @@ extension BenchReport {
         return setup
     }
 
-    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: ResourceUsage, backlog: Int) {
+    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: ResourceUsage, backlog: Int)
+    {
         let failures: [Failure] = counts.errorMessages.map { Failure(words: $0.key, count: $0.value) }
             .sorted { ($1.count, $0.message) < ($0.count, $1.message) }
         let all: Histogram<UInt64> = counts.allLatencies

@@ -72,7 +72,8 @@ struct StressArguments {
 
     /// Consumes `name=value` or `name(value)` and returns the value; nil if absent.
     mutating func take(_ name: String, of option: String) -> String? {
-        guard let found = argumentsByOption[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil }) else {
+        guard let found = argumentsByOption[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil })
+        else {
             return nil
         }
         return argumentsByOption[option].flatMap { StressArguments.value(of: $0[found], name) }.map { value in

@@ -27,7 +27,8 @@ enum BankWorkload {
             name: "bank",
             schema: [keyspace, "CREATE TABLE IF NOT EXISTS \(table) (id bigint PRIMARY KEY, balance bigint)"],
             keyspace: plan.keyspace, table: "bank_accounts",
-            preloadOperation: OperationPlan(name: "open", share: 1, statements: [StatementPlan(open, values)], answer: .applied),
+            preloadOperation: OperationPlan(
+                name: "open", share: 1, statements: [StatementPlan(open, values)], answer: .applied),
             operations: [
                 OperationPlan(
                     name: "transfer", share: 1, statements: [StatementPlan(transfer, values)], answer: .applied)

@@ -73,7 +73,8 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: plan.workload.rawValue,
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(qualified) (key blob PRIMARY KEY, \(columns))"],
-            keyspace: plan.keyspace, table: table, preloadOperation: write, verifyOperation: read, operations: mixed(plan, read, write),
+            keyspace: plan.keyspace, table: table, preloadOperation: write, verifyOperation: read,
+            operations: mixed(plan, read, write),
             needsRows: plan.readShare > 0,
             verifiedColumns: names.count)
     }
@@ -142,7 +143,8 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: plan.workload.rawValue,
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (y_id varchar PRIMARY KEY, \(columns))"],
-            keyspace: plan.keyspace, table: "usertable", preloadOperation: filling, verifyOperation: read, operations: operations,
+            keyspace: plan.keyspace, table: "usertable", preloadOperation: filling, verifyOperation: read,
+            operations: operations,
             verifiedColumns: names.count)
     }
 
@@ -231,7 +233,8 @@ extension WorkloadPlan {
         return WorkloadPlan(
             name: "counter",
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (key bigint PRIMARY KEY, hits counter)"],
-            keyspace: plan.keyspace, table: "counts", preloadOperation: increment, operations: mixed(plan, read, increment),
+            keyspace: plan.keyspace, table: "counts", preloadOperation: increment,
+            operations: mixed(plan, read, increment),
             needsRows: plan.readShare > 0)
     }
 

@@ -6,7 +6,8 @@ package struct ColumnDistributions: Sendable {
     package var cluster: ValueDistribution
 
     package init(
-        size: ValueDistribution = ColumnValues.defaultSize, population: ValueDistribution = ColumnValues.defaultPopulation,
+        size: ValueDistribution = ColumnValues.defaultSize,
+        population: ValueDistribution = ColumnValues.defaultPopulation,
         cluster: ValueDistribution = .fixed(1)
     ) {
         self.size = size

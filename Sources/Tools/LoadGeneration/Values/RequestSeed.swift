@@ -177,7 +177,10 @@ package struct MarkerValue: Sendable {
         case .partition(let values): values.write(scattered(seed.row), to: &writer)
         case .clustering(let values, let level, let shape, let draw):
             var seed: RequestSeed = seed
-            if let draw { seed.rowIndex = shape.randomRowIndex(of: seed.row, scattered(seed.randomBits &+ UInt64(draw << 16 + level))) }
+            if let draw {
+                seed.rowIndex = shape.randomRowIndex(
+                    of: seed.row, scattered(seed.randomBits &+ UInt64(draw << 16 + level)))
+            }
             shape.write(values, level: level, of: seed, to: &writer)
         case .row(let values, let shape):
             values.write(scattered(shape.origin(of: seed.row)) ^ scattered(seed.rowIndex), to: &writer)

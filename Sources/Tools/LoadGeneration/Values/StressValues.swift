@@ -31,7 +31,8 @@ package final class StressValues: Sendable {
         self.type = type
         size = column.size
         let isTime: Bool = type == .timestamp || type == .timeuuid
-        population = isTime && column.population == ColumnValues.defaultPopulation ? Self.defaultTimes : column.population
+        population =
+            isTime && column.population == ColumnValues.defaultPopulation ? Self.defaultTimes : column.population
         numbers = ColumnValues(name: name, type: type, size: column.size)
         switch origin {
         case .partitionNumber: salt = Self.salt("seed for stress" + name)

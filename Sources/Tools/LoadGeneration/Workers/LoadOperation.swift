@@ -99,7 +99,8 @@ package final class LoadOperation: Sendable {
     /// Returns the row of a single-row batch, or nil if there are more. A single row is not sent as a batch, because
     /// that costs more and counters and conditions have special rules in batches.
     func onlyRow(_ plan: BatchPlan, _ seed: RequestSeed) -> RequestSeed? {
-        guard plan.partitionCount(seed) == 1, plan.rowCount(of: shape.rowCount(of: seed.row), seed.randomBits) == 1 else {
+        guard plan.partitionCount(seed) == 1, plan.rowCount(of: shape.rowCount(of: seed.row), seed.randomBits) == 1
+        else {
             return nil
         }
         var one: RequestSeed = seed

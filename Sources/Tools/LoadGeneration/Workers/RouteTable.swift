@@ -15,7 +15,8 @@ package final class RouteTable: Sendable {
         let ends: [Token] = topology.nodes.flatMap(\.tokens).sorted()
         let places: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
         self.ends = ends
-        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] } }
+        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] }
+        }
     }
 
     /// Returns the targets that replicate a token; empty if unknown.

@@ -92,7 +92,9 @@ package final class RowChecker: @unchecked Sendable {
     /// Checks the single row of a response against the versions expected when the read was sent.
     ///
     /// - Parameter body: a Rows result without column specifications.
-    func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout VerificationCounts) {
+    func check(
+        _ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout VerificationCounts
+    ) {
         let isExpected: Bool = floors.contains { $0 > 0 }
         let isMissing: Bool = RowsBody.rowCount(body) == 0
         if !isExpected, isMissing || row >= firstUnknownRow {

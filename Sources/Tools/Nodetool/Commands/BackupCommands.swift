@@ -87,8 +87,10 @@ enum BackupCommands {
         switch route {
         case .change(let path): return NodetoolOutput(try await call.post("/backups" + path, query), "")
         case .list(let path):
-            json = try await call.client.withTimeout(for: .seconds(600)).get("/backups" + path, query, as: Document.self)
-                .json
+            json = try await call.client.withTimeout(for: .seconds(600)).get(
+                "/backups" + path, query, as: Document.self
+            )
+            .json
             return NodetoolOutput(json, BackupText.table(json["rows"].elements))
         case .job(let path) where call.has("--background"):
             json = try await call.post("/backups" + path, query + .given(["detached": "true"]))

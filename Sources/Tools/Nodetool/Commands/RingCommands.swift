@@ -26,7 +26,9 @@ enum RingCommands {
             ]
         ) { (call) throws(AdminClientError) in
             let sorting = try RingSorting(call.value("-s"), call.value("-o"))
-            return try await fetchReport(call, "/status", .given(["keyspace": call.operands.first]), as: RingReport.self) {
+            return try await fetchReport(
+                call, "/status", .given(["keyspace": call.operands.first]), as: RingReport.self
+            ) {
                 RingText.status($0, withPorts: call.withPorts, sorting)
             }
         },
@@ -47,7 +49,9 @@ enum RingCommands {
             "version", "Show this node's version",
             options: [.init(["-v", "--verbose"], "Also show the CQL and native protocol versions.")]
         ) { (call) throws(AdminClientError) in
-            try await fetchReport(call, "/version", as: VersionReport.self) { NodeText.version($0, isVerbose: call.has("-v")) }
+            try await fetchReport(call, "/version", as: VersionReport.self) {
+                NodeText.version($0, isVerbose: call.has("-v"))
+            }
         },
     ]
 
@@ -60,7 +64,9 @@ enum RingCommands {
         },
         NodetoolCommand("upgrade", "Show each node's release and whether a rollback is possible") {
             (call) throws(AdminClientError) in
-            try await fetchReport(call, "/upgrade", as: UpgradeReport.self) { UpgradeText.text($0, withPorts: call.withPorts) }
+            try await fetchReport(call, "/upgrade", as: UpgradeReport.self) {
+                UpgradeText.text($0, withPorts: call.withPorts)
+            }
         },
         NodetoolCommand(
             "describering", "Show the token ranges of a keyspace and their replicas", operands: "KEYSPACE", 1...1

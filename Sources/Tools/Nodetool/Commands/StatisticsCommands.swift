@@ -119,7 +119,8 @@ extension NodetoolCall {
     func withTimeout(for milliseconds: String?) async throws(AdminClientError) -> NodetoolCall {
         let duration: Int = milliseconds.flatMap { Int($0) } ?? 10_000
         return NodetoolCall(
-            client: client.withTimeout(for: .milliseconds(max(0, min(duration, 600_000)) + 30_000)), arguments: arguments,
+            client: client.withTimeout(for: .milliseconds(max(0, min(duration, 600_000)) + 30_000)),
+            arguments: arguments,
             writeError: writeError, canRedraw: canRedraw)
     }
 }

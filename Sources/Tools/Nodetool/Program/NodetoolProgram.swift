@@ -34,7 +34,8 @@ package struct NodetoolProgram: Sendable {
     ///   - person: provides credentials that the command line lacks.
     ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
-        host: Host, nearby: [LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(), isErrorTerminal: Bool = true,
+        host: Host, nearby: [LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(),
+        isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
     ) {
         self.host = host
@@ -122,7 +123,8 @@ package struct NodetoolProgram: Sendable {
                 security: security, host: host)
             do throws(AdminClientError) {
                 return try await work(
-                    NodetoolCall(client: client, arguments: arguments, writeError: writeError, canRedraw: isErrorTerminal))
+                    NodetoolCall(
+                        client: client, arguments: arguments, writeError: writeError, canRedraw: isErrorTerminal))
             } catch {
                 guard case .unauthorized(let reason) = error, credentials == nil else { throw error }
                 guard let found = credentialSource.credentials() else {

@@ -65,7 +65,8 @@ enum RingText {
                 let load: String = node.loadByteCount.map(NumberText.byteCount) ?? "?"
                 let owned: String = node.owned.map { NumberText.percent($0, places: 2) } ?? "?"
                 text += line([
-                    node.endpoint.text(withPort: withPorts), node.rack, node.isUp ? "Up" : "Down", node.state.displayName,
+                    node.endpoint.text(withPort: withPorts), node.rack, node.isUp ? "Up" : "Down",
+                    node.state.displayName,
                     load, owned, String(token),
                 ])
             }

@@ -43,7 +43,9 @@ struct CopyErrorFile {
         for number in 1... {
             let target: String = "\(path).\(time)" + (number == 1 ? "" : "_\(number)")
             do {
-                if try session.files.rename(path, to: target) { session.printLine("Renaming existing \(path) to \(target)") }
+                if try session.files.rename(path, to: target) {
+                    session.printLine("Renaming existing \(path) to \(target)")
+                }
                 return
             } catch DiskError.alreadyExists where number < CopyErrorFile.setAsideLimit {
                 continue

@@ -42,7 +42,9 @@ struct CopyExport: Sendable {
     private func write(to output: inout CopyOutput, in session: isolated ShellSession) async throws {
         var progress = CopyProgress(
             options, session.host.time, isShown: path != nil && session.terminal.isOutputTerminal)
-        if path != nil { session.printLine("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].") }
+        if path != nil {
+            session.printLine("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
+        }
         let values = CopyValues(options)
         let backoff: RateLimitBackoff = RateLimitBackoff(session.host.time)
         var sent: QueryOptions = session.queryOptions

@@ -130,7 +130,9 @@ struct CopyHeader {
     private func column(named text: String) -> CopyColumn? {
         let name: String = String(CopyValues.trimmed(text.unicodeScalars[...]))
         if let same = tableColumns.first(where: { $0.isNamed(name) }) { return same }
-        let alike: [CopyColumn] = tableColumns.filter { $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8) }
+        let alike: [CopyColumn] = tableColumns.filter {
+            $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8)
+        }
         if alike.count == 1 { return alike[0] }
         // Whitespace is ignored when matching skipped names.
         func bare(_ name: String) -> [Unicode.Scalar] { name.unicodeScalars.filter { !$0.properties.isWhitespace } }

@@ -73,7 +73,9 @@ struct CopyWarnings {
                 "quotes around part of a field were dropped, first in \($0). Quote the whole field"
             },
             repeatedHeaderLocation.map { "the column names in \($0) were read as data. Remove that line" },
-            jsonLocation.map { "double quotes became part of a collection's elements, first in \($0). Use single quotes" },
+            jsonLocation.map {
+                "double quotes became part of a collection's elements, first in \($0). Use single quotes"
+            },
             lateTimestamp.map { "the timestamp \($0) was read as milliseconds, which is a time after the year 5000" },
         ]
         var warnings: [Warning] = texts.compactMap { text in text.map { Warning(text: $0, remedy: nil) } }

@@ -36,7 +36,8 @@ extension ShellSession {
             case .from:
                 table.isSerial = try await SerialTables.read(client).mayContain(table.name, in: keyspace)
                 let header = CopyHeader(
-                    table: table.shownName, tableColumns: known, listed: columns, skipped: command.options.skippedColumns)
+                    table: table.shownName, tableColumns: known, listed: columns,
+                    skipped: command.options.skippedColumns)
                 if command.options.isDryRun {
                     let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header, prefix: prefix)
                     return try await dryRun.run(command, in: self)

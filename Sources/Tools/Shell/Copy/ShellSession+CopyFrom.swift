@@ -258,7 +258,8 @@ extension ShellSession {
         return fault
     }
 
-    private func send(_ rows: [CopyRow], _ writing: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight {
+    private func send(_ rows: [CopyRow], _ writing: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight
+    {
         let answer = FailedRowsBox()
         let work: any BackgroundWork = host.background.run("rows", on: host.loops[0]) {
             await earlier?.wait()

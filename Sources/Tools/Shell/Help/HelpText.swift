@@ -1,7 +1,8 @@
 /// The topics of HELP. Every page fits 80 columns.
 package enum HelpText {
     static let statements: [HelpTopic] =
-        dataStatements + schemaStatements + [describe] + roleStatements + backupStatements + functionAndTriggerStatements
+        dataStatements + schemaStatements + [describe] + roleStatements + backupStatements
+        + functionAndTriggerStatements
 
     private static let all: [HelpTopic] = commands + [copy, functions] + statements + subjects
 

@@ -11,7 +11,8 @@ extension ShellSession {
     /// Prints an error in cqlsh's format, followed by its location and a suggestion.
     func reportError(_ error: any Error, of statement: String) async {
         if error is CancellationError, await cancelOnServer(statement) {
-            return reportError(BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
+            return reportError(
+                BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
         }
         reportError(ErrorText.text(error))
         if case ClientError.timedOut = error, await cancelOnServer(statement) {

@@ -60,7 +60,8 @@ extension ShellSession {
         inFlightByteCount += byteCount
         inFlight.append(
             StatementInFlight(
-                text: text, location: source.map { "\($0):\(entry.line):" }, options: options, work: work, resultBox: answer))
+                text: text, location: source.map { "\($0):\(entry.line):" }, options: options, work: work,
+                resultBox: answer))
         return true
     }
 

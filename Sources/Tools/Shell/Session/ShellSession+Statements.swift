@@ -82,7 +82,8 @@ extension ShellSession {
     }
 
     private func showPages(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, isTraced: Bool, _ shown: inout ResultDisplayState
+        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, isTraced: Bool,
+        _ shown: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
         var next: QueryOptions = sent
@@ -139,7 +140,9 @@ extension ShellSession {
     }
 
     /// Shows one page of a result; false if the user quit the pager.
-    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) async -> Bool {
+    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) async
+        -> Bool
+    {
         let started: UInt64 = host.time.monotonicNanoseconds
         defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
         let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber, &shown)
@@ -156,7 +159,9 @@ extension ShellSession {
         return true
     }
 
-    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) -> String {
+    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState)
+        -> String
+    {
         if settings.isExpanded, !table.rows.isEmpty {
             return table.drawnExpanded(firstNumber: firstNumber, screenWidth: screenWidth ?? .max)
         }

@@ -24,7 +24,8 @@ extension ShellSession {
                 showSupplement((isColored ? TextColor.red.around(words) : words) + "\n")
             }
             let table: ResultTable = try await reader.table(identifier, trace)
-            let title: String = formatter.isColored ? TextColor.magenta.around("Tracing session: ") : "Tracing session: "
+            let title: String =
+                formatter.isColored ? TextColor.magenta.around("Tracing session: ") : "Tracing session: "
             let width: Int = settings.isExpandedWhenWide && options.resultFormat == .table ? screenWidth ?? .max : .max
             let drawn: String =
                 table.width > width

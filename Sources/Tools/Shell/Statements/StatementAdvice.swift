@@ -15,7 +15,9 @@ package enum StatementAdvice {
         let lines: [Substring] = statement.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }
         let isEnd: Bool = line == 0
         let hasPassword: Bool = StatementSecrets.containsSecrets(statement)
-        if hasPassword, isEnd || message.contains(StatementSecrets.mask) { return suggestion(message, "", isEnd: isEnd) }
+        if hasPassword, isEnd || message.contains(StatementSecrets.mask) {
+            return suggestion(message, "", isEnd: isEnd)
+        }
         guard let shown = isEnd ? lines.last : lines.indices.contains(line - 1) ? lines[line - 1] : nil else {
             return nil
         }
@@ -25,7 +27,8 @@ package enum StatementAdvice {
         // The text after the error may contain a password.
         let visible: String = hasPassword ? before + word : String(shown)
         let advice: String? =
-            onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first) ?? suggestion(message, word, isEnd: isEnd)
+            onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first)
+            ?? suggestion(message, word, isEnd: isEnd)
         return excerpt(visible, marking: DisplayWidth.of(before)) + (advice.map { "\n" + $0 } ?? "")
     }
 

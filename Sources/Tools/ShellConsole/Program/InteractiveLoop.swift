@@ -296,7 +296,9 @@ struct InteractiveLoop {
         terminal.write(prompt)
         defer { _ = running.takeInterrupt() }
         if let line = session.inputLines.next() { return .line(line) }
-        if let fault = session.inputLines.fault { await session.reportUnreadableInput(fault, fromLine: reader.nextLine) }
+        if let fault = session.inputLines.fault {
+            await session.reportUnreadableInput(fault, fromLine: reader.nextLine)
+        }
         return .ended
     }
 

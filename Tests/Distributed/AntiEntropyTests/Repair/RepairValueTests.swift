@@ -74,7 +74,8 @@ import Testing
 
     private static func hash(_ number: UInt64) -> UnitHash { UnitHash(low: number, high: 0) }
 
-    private static func partition(_ token: Int64, head: UInt64? = nil, _ rows: [(UInt8, UInt64)]) -> RowHashPage.Partition
+    private static func partition(_ token: Int64, head: UInt64? = nil, _ rows: [(UInt8, UInt64)])
+        -> RowHashPage.Partition
     {
         var partition = RowHashPage.Partition(token: Token(token), key: [1], head: head.map { hash($0) })
         partition.rows = rows.map { RowHashPage.Row(clustering: [$0.0], hash: hash($0.1)) }

@@ -51,7 +51,8 @@ import Testing
             try await target.receiver.pull(test.pull([StreamSourceStateTests.low]), held: StreamSourceStateTests.silent)
             #expect(StreamSourceStateTests.watermark(target, StreamSourceStateTests.low) == 500)
             #expect(StreamSourceStateTests.watermark(target, StreamSourceStateTests.high) == 900)
-            try await target.receiver.pull(test.pull([StreamSourceStateTests.high]), held: StreamSourceStateTests.silent)
+            try await target.receiver.pull(
+                test.pull([StreamSourceStateTests.high]), held: StreamSourceStateTests.silent)
             #expect(StreamSourceStateTests.watermark(target, StreamSourceStateTests.high) == TokenTimeMap.never)
         }
     }

@@ -81,7 +81,9 @@ private final class PaxosModel {
         self.replicas = Array(repeating: Replica(), count: count)
         self.proposers = Array(repeating: Proposer(), count: 4)
         self.acceptor = acceptor
-        self.rule = ConsistencyRequirement([ConsistencyRequirement.Group(members: 1 << UInt64(count) - 1, needed: count / 2 + 1)])
+        self.rule = ConsistencyRequirement([
+            ConsistencyRequirement.Group(members: 1 << UInt64(count) - 1, needed: count / 2 + 1)
+        ])
     }
 
     /// Runs for a while, reads at the end when everything arrives, and says what is wrong.

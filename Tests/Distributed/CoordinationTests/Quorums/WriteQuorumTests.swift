@@ -7,7 +7,8 @@ import Testing
     private static func quorum(_ needed: Int, of count: Int, countsHints: Bool = false) -> WriteQuorum {
         let everybody: UInt64 = (1 << UInt64(count)) - 1
         return WriteQuorum(
-            ConsistencyRequirement([ConsistencyRequirement.Group(members: everybody, needed: needed)]), sentTo: everybody,
+            ConsistencyRequirement([ConsistencyRequirement.Group(members: everybody, needed: needed)]),
+            sentTo: everybody,
             countsHints: countsHints)
     }
 

@@ -69,7 +69,8 @@ import Testing
     @Test(arguments: [("f(x int)", "f(1)"), ("f()", "ks.f()"), ("abs(x int)", "abs((int) 1)")])
     func aUserDefinedFunctionRunsOnceAndNeedsExecute(signature: String, call: String) throws {
         var sandbox: SchemaSandbox = try SchemaSandbox(base, function(signature, returning: "7"))
-        let needs: [RequiredPermission] = RequiredPermission.of(try CQLParser.parse(view(call)).statement, "ks", sandbox.schema)
+        let needs: [RequiredPermission] = RequiredPermission.of(
+            try CQLParser.parse(view(call)).statement, "ks", sandbox.schema)
         #expect(needs.map(\.permission) == [.alter, .execute])
         try sandbox.apply(view(call))
         try sandbox.apply(function(signature, returning: "8"))

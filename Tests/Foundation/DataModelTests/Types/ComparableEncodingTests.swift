@@ -131,13 +131,16 @@ import Testing
     @Test func elementsAreWrittenWithTheirLengthAndNullAsMinusOne() throws {
         let value: [UInt8] = [1, 2]
         var bytes = ByteWriter()
-        try ComparableEncoder.append(value.span.bytes, form: ByteComparableEncoding(.blob), descending: true, to: &bytes)
+        try ComparableEncoder.append(
+            value.span.bytes, form: ByteComparableEncoding(.blob), descending: true, to: &bytes)
         ComparableEncoder.appendNull(descending: true, to: &bytes)
         let all: [UInt8] = bytes.array()
         var reader = ByteReader(all.span.bytes)
         var writer = ByteWriter()
-        try ComparableDecoder.decodeElement(&reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
-        try ComparableDecoder.decodeElement(&reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
+        try ComparableDecoder.decodeElement(
+            &reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
+        try ComparableDecoder.decodeElement(
+            &reader, form: ByteComparableEncoding(.blob), descending: true, into: &writer)
         let elements: [UInt8] = writer.array()
         #expect(elements == [0, 0, 0, 2, 1, 2, 0xFF, 0xFF, 0xFF, 0xFF])
     }
@@ -214,7 +217,8 @@ import Testing
         }
         try check(.varint, values, seed: 0)
         for value in values {
-            let back: [UInt8] = try decoded(try encoded(value, ByteComparableEncoding(.varint)), ByteComparableEncoding(.varint))
+            let back: [UInt8] = try decoded(
+                try encoded(value, ByteComparableEncoding(.varint)), ByteComparableEncoding(.varint))
             #expect(back == value)
         }
     }

@@ -39,7 +39,9 @@ import Testing
     @Test func theOwnAddressIsTheOnlyOneThatOthersCanReach() throws {
         #expect(try HostAddressDetector.choose(version4: ["10.0.0.2"], version6: ["fd00::1"]) == "10.0.0.2")
         #expect(try HostAddressDetector.choose(version4: [], version6: ["fe80::1%eth0", "fd00::1"]) == "fd00::1")
-        #expect(throws: HostAddressDetector.Fault.none) { try HostAddressDetector.choose(version4: [], version6: ["fe80::1%eth0"]) }
+        #expect(throws: HostAddressDetector.Fault.none) {
+            try HostAddressDetector.choose(version4: [], version6: ["fe80::1%eth0"])
+        }
         #expect(throws: HostAddressDetector.Fault.several(["10.0.0.2", "10.1.0.2"])) {
             try HostAddressDetector.choose(version4: ["10.0.0.2", "10.1.0.2"], version6: [])
         }

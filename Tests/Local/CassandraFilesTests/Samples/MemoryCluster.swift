@@ -1,8 +1,8 @@
 import CassandraFiles
 import DataModel
 import Primitives
-import Synchronization
 import SSTableTools
+import Synchronization
 import Testing
 
 /// A cluster that keeps what is written to it as one replica would.

@@ -61,7 +61,8 @@ extension FormatVersion {
         let ready = Self.standing([1: .next, 2: .next, 3: .next])
         #expect(try #require(ready.upgrading(from: metadata(3))).formats == .next)
         #expect(ready.upgrading(from: metadata(4)) == nil, "a node has joined")
-        #expect(ready.upgrading(from: try #require(ready.upgrading(from: metadata(3)))) == nil, "it has gone on already")
+        #expect(
+            ready.upgrading(from: try #require(ready.upgrading(from: metadata(3)))) == nil, "it has gone on already")
         let done = Self.standing([1: .next, 2: .next, 3: .next], written: .next)
         #expect(done.next == nil && done.waitingFor.isEmpty && done.dueSeconds(after: .zero) == nil)
     }

@@ -137,7 +137,8 @@ import Testing
                         code: 3,
                         reason:
                             "The cluster writes formats \(FormatVersion.next), but the release of the node at 10.0.0.6:7000 "
-                            + "supports only up to \(FormatVersion.newest): start it with the release of the other nodes")))
+                            + "supports only up to \(FormatVersion.newest): start it with the release of the other nodes"
+                    )))
         // Until the cluster has gone on, both releases are in it, and speak what both know.
         upgraded.written = .newest
         #expect(

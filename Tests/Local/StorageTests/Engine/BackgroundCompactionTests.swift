@@ -59,7 +59,8 @@ import Testing
         let host: Host = world.makeHost(name: "a").host
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(
-                BackgroundCompactionTests.options(), host: host, tables: [BackgroundCompactionTests.definition(["min_sstable_size": "1MiB"])])
+                BackgroundCompactionTests.options(), host: host,
+                tables: [BackgroundCompactionTests.definition(["min_sstable_size": "1MiB"])])
             let table = try #require(test.engine.shards[0].table(BackgroundCompactionTests.table))
             var depths: [Int] = []
             for round in 0..<16 {
@@ -76,8 +77,11 @@ import Testing
         let world = SimulatedWorld(seed: 7)
         let host: Host = world.makeHost(name: "a").host
         try world.run(on: host.loops[0]) {
-            let definition = BackgroundCompactionTests.definition(["scaling_parameters": "T10", "min_sstable_size": "1MiB"])
-            let test = try await EngineUnderTest.open(BackgroundCompactionTests.options(), host: host, tables: [definition])
+            let definition = BackgroundCompactionTests.definition([
+                "scaling_parameters": "T10", "min_sstable_size": "1MiB",
+            ])
+            let test = try await EngineUnderTest.open(
+                BackgroundCompactionTests.options(), host: host, tables: [definition])
             let table = try #require(test.engine.shards[0].table(BackgroundCompactionTests.table))
             var written: Set<Int> = []
             for size in [200, 5, 100, 5, 5, 50, 5, 5] {
@@ -102,7 +106,8 @@ import Testing
         var host: Host = machine.host
         let before: [UInt64] = try world.run(on: host.loops[0]) { [host] in
             let test = try await EngineUnderTest.open(
-                BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host, tables: [BackgroundCompactionTests.definition()])
+                BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host,
+                tables: [BackgroundCompactionTests.definition()])
             _ = try await BackgroundCompactionTests.halfMerge(test, keys: 300)
             #expect(try await test.visible(now: 1_000).count == 300)
             return try #require(test.engine.shards[0].table(BackgroundCompactionTests.table)).sstables.map(\.generation)
@@ -128,7 +133,8 @@ import Testing
         let host: Host = machine.host
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(
-                BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host, tables: [BackgroundCompactionTests.definition()])
+                BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host,
+                tables: [BackgroundCompactionTests.definition()])
             let merge: LoopCall<Void> = try await BackgroundCompactionTests.halfMerge(test, keys: 300)
             try await test.engine.snapshot(named: "half")
             // What the merge has taken from the files must not come back with them.
@@ -162,7 +168,8 @@ import Testing
                 "class": "TimeWindowCompactionStrategy", "compaction_window_unit": "MINUTES",
                 "compaction_window_size": "1",
             ]
-            let test = try await EngineUnderTest.open(BackgroundCompactionTests.options(), host: host, tables: [definition])
+            let test = try await EngineUnderTest.open(
+                BackgroundCompactionTests.options(), host: host, tables: [definition])
             let table: TableStore = try #require(test.engine.shards[0].table(BackgroundCompactionTests.table))
             for round in 0..<3 {
                 let now: Int64 = host.time.wallSeconds
@@ -189,12 +196,14 @@ import Testing
         try world.run(on: host.loops[0]) {
             var definition: TableDefinition = BackgroundCompactionTests.definition()
             definition.options.gcGraceSeconds = 60
-            let test = try await EngineUnderTest.open(BackgroundCompactionTests.options(), host: host, tables: [definition])
+            let test = try await EngineUnderTest.open(
+                BackgroundCompactionTests.options(), host: host, tables: [definition])
             let table: TableStore = try #require(test.engine.shards[0].table(BackgroundCompactionTests.table))
             let now: Int64 = host.time.wallSeconds
             for file in 0..<2 {
                 for key in 0..<50 {
-                    try await test.write(BackgroundCompactionTests.insert(key, at: Int64(key * 2 + file + 1), now: now, ttl: 30))
+                    try await test.write(
+                        BackgroundCompactionTests.insert(key, at: Int64(key * 2 + file + 1), now: now, ttl: 30))
                 }
                 try await test.engine.flush()
             }
@@ -253,7 +262,9 @@ import Testing
             await taken.compactionLock.lockExclusive()
             for round in 0..<4 as Range<Int64> {
                 try await test.write(BackgroundCompactionTests.insert(1, at: 10 + round))
-                for key in 0..<60 { try await test.write(BackgroundCompactionTests.insert(key, at: 10 + round), table: id) }
+                for key in 0..<60 {
+                    try await test.write(BackgroundCompactionTests.insert(key, at: 10 + round), table: id)
+                }
                 try await test.engine.flush()
             }
             try await host.time.sleep(for: .seconds(5))
@@ -324,9 +335,13 @@ import Testing
                 _ = try? shard.apply(BackgroundCompactionTests.insert(round % 1_000).encoded().span.bytes, to: table)
                 try await host.time.sleep(for: .milliseconds(1))
             }
-            let (allowed, before) = (try #require(shard.budget.compactionBackpressure.bytesPerSecond), shard.budget.mutationByteCount)
+            let (allowed, before) = (
+                try #require(shard.budget.compactionBackpressure.bytesPerSecond), shard.budget.mutationByteCount
+            )
             for _ in 0..<100 {
-                for key in 0..<100 { _ = try? shard.apply(BackgroundCompactionTests.insert(key).encoded().span.bytes, to: table) }
+                for key in 0..<100 {
+                    _ = try? shard.apply(BackgroundCompactionTests.insert(key).encoded().span.bytes, to: table)
+                }
                 try await host.time.sleep(for: .milliseconds(10))
             }
             #expect(Double(shard.budget.mutationByteCount - before) < allowed * 1.5)

@@ -61,7 +61,8 @@ import Testing
         let world = SimulatedWorld(seed: 22)
         let machine = world.makeHost(name: "a")
         var host: Host = machine.host
-        let before: ScrubProgress = try world.run(on: host.loops[0], timeLimit: BackgroundScrubberTests.timeLimit) { [host] in
+        let before: ScrubProgress = try world.run(on: host.loops[0], timeLimit: BackgroundScrubberTests.timeLimit) {
+            [host] in
             let test = try await EngineUnderTest.open(BackgroundScrubberTests.options(), host: host)
             try await BackgroundScrubberTests.fill(test)
             try await BackgroundScrubberTests.sleep(test, seconds: BackgroundScrubberTests.window / 2)

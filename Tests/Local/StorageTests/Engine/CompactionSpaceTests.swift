@@ -95,7 +95,9 @@ import Testing
             disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) * 8 / 7
             if isInterrupted {
                 await table.compactionLock.lockExclusive()
-                let waiter = test.host.background.run("wait", on: table.shard.loop) { await table.compactionLock.lockExclusive() }
+                let waiter = test.host.background.run("wait", on: table.shard.loop) {
+                    await table.compactionLock.lockExclusive()
+                }
                 let isDone = try await table.shard.maintenance.compactor.compact(
                     generations, of: table, isPatient: true)
                 #expect(!isDone)

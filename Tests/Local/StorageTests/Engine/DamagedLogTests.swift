@@ -61,7 +61,11 @@ import Testing
     @Test(arguments: [true, false])
     func whatALogHasLostIsNotTakenForAbsentUntilOthersHaveBroughtItBack(isBitFlipped: Bool) throws {
         let (world, machine, first): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in
-            if isBitFlipped { disk.flipBit(1, ofByte: 4_500, in: path) } else { disk.markUnreadable(4_096..<8_192, in: path) }
+            if isBitFlipped {
+                disk.flipBit(1, ofByte: 4_500, in: path)
+            } else {
+                disk.markUnreadable(4_096..<8_192, in: path)
+            }
         }
         try world.run(on: first.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: first, logLoss: .healable)
@@ -98,7 +102,8 @@ import Testing
     }
 
     @Test func ignoringTheDamageLeavesReplicatedTablesIncomplete() throws {
-        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in disk.deleteFile(path) }
+        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in disk.deleteFile(path)
+        }
         try world.run(on: host.loops[0]) {
             var options: StorageOptions = DamagedLogTests.options
             options.commitFailurePolicy = .ignore

@@ -70,7 +70,9 @@ import Testing
                 let offset: Int = generator.below(bytes.count - SSTableFooter.byteCount(.newest))
                 bytes[offset] ^= 1 << UInt8(generator.below(8))
                 machine.disk.putFile(bytes, at: "/t/2.sst")
-                let parts: [BlockScanner.Part] = try world.run { try await BlockScannerTests.parts(of: "/t/2.sst", disk) }
+                let parts: [BlockScanner.Part] = try world.run {
+                    try await BlockScannerTests.parts(of: "/t/2.sst", disk)
+                }
                 let wanted: [BlockScanner.Part] = whole.map { part in
                     let location: BlockLocation = BlockScannerTests.location(part)
                     let isHit: Bool = offset >= location.offset && offset - location.offset < location.storedByteCount

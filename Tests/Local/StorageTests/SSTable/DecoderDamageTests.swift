@@ -89,7 +89,8 @@ import Testing
                     bytes.replaceSubrange((bytes.count - 12)..<(bytes.count - 8), with: $0)
                 }
                 guard let read = try? SSTableFooter(before + bytes, endingAt: end) else { continue }
-                #expect(read.dataRoot.offset < BlockLocation.offsetLimit && read.dataHeight <= BlockIndexCursor.heightLimit)
+                #expect(
+                    read.dataRoot.offset < BlockLocation.offsetLimit && read.dataHeight <= BlockIndexCursor.heightLimit)
             }
         }
     }

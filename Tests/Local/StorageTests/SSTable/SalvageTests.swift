@@ -104,7 +104,8 @@ import Testing
             let file: any DiskFile = try await disk.open("/t/1.sst", .read)
             var chain = BlockScanner(file)
             while try await chain.next() != nil, chain.offset < intact.count / 2 {
-                machine.disk.putFile(Array(intact.prefix(chain.offset + SSTableFooter.largestByteCount)), at: "/t/2.sst")
+                machine.disk.putFile(
+                    Array(intact.prefix(chain.offset + SSTableFooter.largestByteCount)), at: "/t/2.sst")
                 guard let found = try await SalvageTests.salvage(disk) else { continue }
                 #expect(found.lost.contains(Token.maximum), "cut after \(chain.offset)")
                 let surveyed: TokenRanges = try await found.table.findUnreadableTokens()

@@ -67,7 +67,9 @@ import Testing
             try await nodes.kill(2)
             try await nodes.alter("3")
             let report = try #require(try await nodes.ring(at: 1) { await $0.reports }.first)
-            #expect(report.isQueued && report.waitReason.contains("\(dead)") && report.waitReason.contains("forceringchange"))
+            #expect(
+                report.isQueued && report.waitReason.contains("\(dead)")
+                    && report.waitReason.contains("forceringchange"))
             try await nodes.replace(2, by: 3)
             try await nodes.settle()
             try await nodes.kill(0, 1)

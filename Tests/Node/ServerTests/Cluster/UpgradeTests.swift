@@ -54,7 +54,8 @@ extension FormatVersion {
         try cluster.run { cluster in
             for index in 0..<3 {
                 let done: UpgradeReport = try await Self.report(cluster, at: index)
-                #expect(done.written == Self.present + 1 && !done.canRollBack && done.switchTime == nil, "node \(index)")
+                #expect(
+                    done.written == Self.present + 1 && !done.canRollBack && done.switchTime == nil, "node \(index)")
             }
         }
     }

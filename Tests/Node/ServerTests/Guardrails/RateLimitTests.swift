@@ -81,7 +81,9 @@ import Testing
     /// A planted bug is on for the whole process, so `tools/test` runs this alone.
     @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil), arguments: limits)
     func everyPlantedBugOfRateLimitsIsFound(limit: String) throws {
-        if let chosen = getenv("MARTLET_PLANT"), String(cString: chosen) != InjectedBug.rateLimitPerShard.rawValue { return }
+        if let chosen = getenv("MARTLET_PLANT"), String(cString: chosen) != InjectedBug.rateLimitPerShard.rawValue {
+            return
+        }
         InjectedBug.active = .rateLimitPerShard
         defer { InjectedBug.active = nil }
         #expect(try Self.violations(of: limit, seed: 1).map(\.rule) == [.rateLimitHolds])

@@ -179,7 +179,9 @@ import Testing
             let node: SimulatedNode = cluster.nodes[0]
             await cluster.nodes[2].stop()
             node.kill()
-            for path in node.machine.disk.files() where path.contains("commitlog-0") { node.machine.disk.deleteFile(path) }
+            for path in node.machine.disk.files() where path.contains("commitlog-0") {
+                node.machine.disk.deleteFile(path)
+            }
             try node.configuration.set("commit_failure_policy", "ignore")
             try await node.restart()
             try await cluster.clients.sleep(for: .seconds(20))

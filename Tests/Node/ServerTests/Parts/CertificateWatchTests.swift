@@ -153,7 +153,8 @@ import Testing
         // A new one that ends soon too is told of at once.
         let next = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 100_000)
         #expect(news.checkExpiry(next, at: 87_401) == .expiresSoon)
-        let later = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 87_401 + CertificateLogPolicy.warningSeconds)
+        let later = NodeCertificates.CertificateExpiry(
+            port: .nodes, setting: "x", seconds: 87_401 + CertificateLogPolicy.warningSeconds)
         #expect(news.checkExpiry(later, at: 87_401) == nil)
     }
 

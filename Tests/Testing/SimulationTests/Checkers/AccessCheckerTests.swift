@@ -113,7 +113,8 @@ private func moment(_ second: Int) -> Moment {
     @Test(arguments: [(12, nil), (5, .whatIsGrantedWorks)] as [(Int, Rule?)])
     func onlyALoginDuringAPasswordChangeMayBeEnded(second: Int, expected: Rule?) {
         let checker = AccessChecker(
-            [told(10, nil, [.password("ann"): 2])], initial: Self.ann.merging([.permission("ann", Self.right): 1]) { $1 },
+            [told(10, nil, [.password("ann"): 2])],
+            initial: Self.ann.merging([.permission("ann", Self.right): 1]) { $1 },
             groups: [], nodes: 1...3)
         let login = tried(second, .logIn("ann", password: 1), .permitted)
         #expect(checker.violation([login, reads(15, .loggedOut)])?.rule == expected)

@@ -114,7 +114,9 @@ import Testing
         var actions: [LineEditor.Action] = []
         for byte in paste("b\r\nsecond\n\nlast").utf8 { if let action = edited.feed(byte) { actions.append(action) } }
         #expect(actions == [.accepted("ab")])
-        #expect(edited.insertNextPastedLine() == .accepted("second") && edited.insertNextPastedLine() == .accepted("") && edited.hasPasted)
+        #expect(
+            edited.insertNextPastedLine() == .accepted("second") && edited.insertNextPastedLine() == .accepted("")
+                && edited.hasPasted)
         #expect(edited.insertNextPastedLine() == nil && !edited.hasPasted)
         #expect(String(edited.text) == "lastc" && edited.cursor == 4)
     }

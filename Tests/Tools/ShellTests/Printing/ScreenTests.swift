@@ -110,7 +110,8 @@ import Testing
     @Test(arguments: [#"\\host"#, "host"])
     func csvOutputWarnsOfBackslashes(value: String) throws {
         let run = try ShellRun(
-            FakeTerminal(["SELECT a;"]), options: { $0.resultFormat = .csv }, answer: { _ in Self.texts(["a"], [[value]]) })
+            FakeTerminal(["SELECT a;"]), options: { $0.resultFormat = .csv },
+            answer: { _ in Self.texts(["a"], [[value]]) })
         #expect(run.output == "a\n\(value)\n" && run.errors.contains("ESCAPE") == (value != "host"))
     }
 

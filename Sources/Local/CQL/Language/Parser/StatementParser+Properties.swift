@@ -34,7 +34,8 @@ extension StatementParser {
         return try commaSeparated(until: .rightBrace) { parser throws(CQLSyntaxError) -> Property.Entry in
             let entry = try parser.mapEntry()
             guard let key = entry.key.propertyConstant else {
-                throw parser.invalidStatement("Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerRemark)
+                throw parser.invalidStatement(
+                    "Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerRemark)
             }
             guard let value = entry.value.propertyConstant else {
                 let problem = "Invalid property value: \(entry.value.cqlText) for property: \(entry.key.cqlText)"

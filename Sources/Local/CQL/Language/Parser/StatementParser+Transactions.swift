@@ -26,7 +26,8 @@ extension StatementParser {
         }
         try expect(word: "commit")
         try expect(word: "transaction")
-        return TransactionStatement(id: id, timeout: timeout, variables: variables, resultClause: answer, branches: branches)
+        return TransactionStatement(
+            id: id, timeout: timeout, variables: variables, resultClause: answer, branches: branches)
     }
 
     /// Whether `row.column` starts `distance` lexemes ahead.

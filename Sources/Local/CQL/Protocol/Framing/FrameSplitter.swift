@@ -413,7 +413,9 @@ public struct FrameSplitter: ~Copyable {
         guard available > 0 else { return .incomplete }
         let first = base.load(as: UInt8.self)
         let number = first & 0x7F
-        guard let stated = ProtocolVersion(rawValue: number) else { return classifyUnsupportedVersion(number, base, available) }
+        guard let stated = ProtocolVersion(rawValue: number) else {
+            return classifyUnsupportedVersion(number, base, available)
+        }
         guard available >= FrameHeader.byteCount else { return .incomplete }
         let raw = RawFrameHeader(loadingFrom: base)
         // A beta version without the beta flag counts as unsupported.
@@ -444,7 +446,9 @@ public struct FrameSplitter: ~Copyable {
     }
 
     /// Versions 1 and 2 have an eight-byte header with a one-byte stream ID. Others are assumed to use the v3 layout.
-    private func classifyUnsupportedVersion(_ number: UInt8, _ base: UnsafeRawPointer, _ available: Int) -> HeaderValidation {
+    private func classifyUnsupportedVersion(_ number: UInt8, _ base: UnsafeRawPointer, _ available: Int)
+        -> HeaderValidation
+    {
         let isShort = number == 1 || number == 2
         guard available >= (isShort ? 8 : FrameHeader.byteCount) else { return .incomplete }
         let flags = base.load(fromByteOffset: 1, as: UInt8.self)

@@ -30,7 +30,8 @@ package struct Hello: Equatable, Sendable {
     package var epoch: UInt64
 
     package init(
-        written: FormatVersion = .first, known: FormatVersion = .newest, lane: Lane, clusterName: String, clusterID: UUID,
+        written: FormatVersion = .first, known: FormatVersion = .newest, lane: Lane, clusterName: String,
+        clusterID: UUID,
         sender: NodeID, wanted: NodeID, address: SocketAddress, epoch: UInt64
     ) {
         self.written = written
