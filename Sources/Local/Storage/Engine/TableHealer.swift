@@ -214,9 +214,9 @@ struct TableHealer {
 
     /// Rewrites every SSTable of a table, salvaging the readable parts of corrupt ones.
     ///
-    /// - Parameter mend: tries to restore an SSTable's lost data before the SSTable is rewritten without it.
+    /// - Parameter recover: tries to restore an SSTable's lost data before the SSTable is rewritten without it.
     func scrub(
-        mend: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
+        recover: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
     ) async throws(StorageError) -> ScrubOutcome {
         try await shard.maintenance.flusher.flush(table)
         var outcome = ScrubOutcome()
@@ -225,7 +225,7 @@ struct TableHealer {
             var attempt = 1
             while true {
                 do throws(StorageError) {
-                    if let found = try await scrub(generation, mend: mend) { outcome.corrupt.append(found) }
+                    if let found = try await scrub(generation, recover: recover) { outcome.corrupt.append(found) }
                     break
                 } catch {
                     // Retry, to handle corruption that appeared during the rewrite.
@@ -240,7 +240,7 @@ struct TableHealer {
     /// - Returns: nil if the SSTable was intact.
     private func scrub(
         _ generation: UInt64,
-        mend: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
+        recover: @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome
     ) async throws(StorageError) -> ScrubOutcome.Finding? {
         try await checkForCorruption(in: generation)
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
@@ -250,7 +250,7 @@ struct TableHealer {
             if !table.compaction.held.contains(generation) { try await rewrite(generation, without: lost) }
             return nil
         }
-        var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await mend(damaged))
+        var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await recover(damaged))
         switch found.fate {
         case .healed, .pending, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
@@ -258,7 +258,7 @@ struct TableHealer {
         // The SSTable may have reappeared during the attempt to heal it.
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         if let now = table.rangeState.corruptSSTables[generation], now.lost != lost {
-            return try await scrub(generation, mend: mend)
+            return try await scrub(generation, recover: recover)
         }
         if found.fate == .lost, mayResurrect(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
         let written: Written? = try await rewriteCorrupt(generation, without: lost)
@@ -347,14 +347,14 @@ extension StorageEngine {
 
     /// Rewrites the SSTables of a table and reports the data lost from corrupt ones.
     ///
-    /// - Parameter mend: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
+    /// - Parameter recover: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
     package func scrub(
         table id: UUID,
-        mend: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
+        recover: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
         let parts: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
-            return try await TableHealer(table, in: shard).scrub(mend: mend)
+            return try await TableHealer(table, in: shard).scrub(recover: recover)
         }
         return parts.reduce(into: ScrubOutcome()) { sum, part in
             sum.fileCount += part.fileCount

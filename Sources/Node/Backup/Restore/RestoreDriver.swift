@@ -138,34 +138,7 @@ struct RestoreDriver {
         for keyspace in staged.schema.sortedKeyspaces where metadata.schema.keyspace(keyspace.name) == nil {
             _ = try RestoredSchema.checkedReplication(of: keyspace, datacenters)
         }
-        if metadata.formats < .compactTables,
-            let table = staged.tables.first(where: { $0.options.compactStorage != nil })
-        {
-            throw BackupError.invalid(
-                "The table \(table.keyspace).\(table.name) was created with COMPACT STORAGE, which needs formats "
-                    + "\(FormatVersion.compactTables). The cluster writes \(metadata.formats): finish the upgrade first."
-            )
-        }
-        if metadata.formats < .transactionalModes,
-            let table = staged.tables.first(where: { $0.options.transactionalMode != .off })
-        {
-            throw BackupError.invalid(
-                "The table \(table.keyspace).\(table.name) has a transactional_mode, which needs formats "
-                    + "\(FormatVersion.transactionalModes). The cluster writes \(metadata.formats): finish the upgrade first."
-            )
-        }
-        if metadata.formats < .textIndexes,
-            let index = staged.tables.flatMap(\.indexes).first(where: \.index.isFullText)?.index
-        {
-            throw BackupError.invalid(
-                "The full-text index \(index.name) needs formats \(FormatVersion.textIndexes). The cluster writes "
-                    + "\(metadata.formats): finish the upgrade first.")
-        }
-        if staged.schema.hasFunctions, metadata.formats < .userFunctions {
-            throw BackupError.invalid(
-                "The backup has user-defined functions, which need formats \(FormatVersion.userFunctions), and the cluster "
-                    + "writes \(metadata.formats). See nodetool upgrade.")
-        }
+        try checkFormats(of: staged, against: metadata.formats)
         var conflict: RestoredSchema.FunctionConflict = run.request.overwrites ? .replace : .refuse
         if case .table = run.request.scope { conflict = .keep }
         let live: Schema = metadata.schema
@@ -193,6 +166,38 @@ struct RestoreDriver {
             metadata.access.revokeAll(.table(keyspace: view.keyspace, name: view.name))
         }
         metadata.access = try access(in: metadata).rules
+    }
+
+    /// Rejects a schema that uses a feature which the cluster's format version lacks.
+    private func checkFormats(of staged: RestoredSchema, against formats: FormatVersion) throws {
+        if formats < .compactTables,
+            let table = staged.tables.first(where: { $0.options.compactStorage != nil })
+        {
+            throw BackupError.invalid(
+                "The table \(table.keyspace).\(table.name) was created with COMPACT STORAGE, which needs formats "
+                    + "\(FormatVersion.compactTables). The cluster writes \(formats): finish the upgrade first."
+            )
+        }
+        if formats < .transactionalModes,
+            let table = staged.tables.first(where: { $0.options.transactionalMode != .off })
+        {
+            throw BackupError.invalid(
+                "The table \(table.keyspace).\(table.name) has a transactional_mode, which needs formats "
+                    + "\(FormatVersion.transactionalModes). The cluster writes \(formats): finish the upgrade first."
+            )
+        }
+        if formats < .textIndexes,
+            let index = staged.tables.flatMap(\.indexes).first(where: \.index.isFullText)?.index
+        {
+            throw BackupError.invalid(
+                "The full-text index \(index.name) needs formats \(FormatVersion.textIndexes). The cluster writes "
+                    + "\(formats): finish the upgrade first.")
+        }
+        if staged.schema.hasFunctions, formats < .userFunctions {
+            throw BackupError.invalid(
+                "The backup has user-defined functions, which need formats \(FormatVersion.userFunctions), and the cluster "
+                    + "writes \(formats). See nodetool upgrade.")
+        }
     }
 
     private func access(in metadata: ClusterMetadata) throws -> RestoredAccess {
