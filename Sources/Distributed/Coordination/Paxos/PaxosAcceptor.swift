@@ -75,7 +75,7 @@ package struct PaxosAcceptor: Sendable {
         #if PLANTS
         let isAnswered: Bool = isAcceptable(proposal.ballot, state.floor) || InjectedBug.isEnabled(.acceptOlderBallot)
         #else
-        let isAnswered: Bool = mayAnswer(proposal.ballot, state.floor)
+        let isAnswered: Bool = isAcceptable(proposal.ballot, state.floor)
         #endif
         guard isAnswered else { return (state, state.floor) }
         var next: PaxosState = state

@@ -24,7 +24,7 @@ struct PartitionHashIndex {
     #else
     /// The thresholds for the hash index and for prefetching. A tree with fewer partitions stays in the CPU caches.
     /// Prefetching saves nothing at 2.4 MiB, and a seventh at 6 MiB.
-    static var least: (partitionCount: Int, expectingByteCount: Int) { (1_024, 4 << 20) }
+    static var thresholds: (partitionCount: Int, expectingByteCount: Int) { (1_024, 4 << 20) }
     #endif
     private static var bucketSize: Int { 4 }
     private static var pageSize: Int { 256 * bucketSize }
