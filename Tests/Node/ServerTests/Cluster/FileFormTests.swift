@@ -54,7 +54,10 @@ import Testing
             #expect(try await connection.query("SELECT * FROM k.t").rows.count == 3)
         }
         // Files that nobody reads any more go a little later.
-        try cluster.world.run(for: .seconds(5))
-        #expect(FileFormTests.forms(cluster) == [2])
+        try cluster.run { cluster in
+            try await cluster.waitUntil("only files of the new form are left", within: 5) {
+                FileFormTests.forms(cluster) == [2]
+            }
+        }
     }
 }

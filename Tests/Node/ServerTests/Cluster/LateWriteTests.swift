@@ -46,7 +46,9 @@ import Testing
             try await cluster.execute(Self.insert)
             try await cluster.clients.sleep(for: .seconds(20))
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(60))
+            try await cluster.waitUntil("the hint is delivered", within: 60) {
+                (try? await cluster.execute(Self.select, at: 2, .nodeLocal)) == ["1"]
+            }
             #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["1"])
         }
     }
@@ -196,7 +198,10 @@ import Testing
             }
             try await cluster.nodes[1].restart()
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(120))
+            try await cluster.waitUntil("the loss is logged and the row is repaired", within: 120) {
+                guard cluster.nodes[1].logLines.contains(where: { $0.contains("The hint file") }) else { return false }
+                return (try? await cluster.execute(Self.select, at: 2, .nodeLocal)) == ["1"]
+            }
             #expect(cluster.nodes[1].logLines.contains { $0.contains("The hint file") })
             #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["1"])
         }

@@ -69,7 +69,11 @@ extension FormatVersion {
         try cluster.world.run(for: .seconds(30))
         let early: Int = try cluster.run { cluster in try await Self.report(cluster, at: 0).written }
         #expect(early == Self.present)
-        try cluster.world.run(for: .seconds(60))
+        try cluster.run { cluster in
+            try await cluster.waitUntil("the formats are upgraded", within: 60) {
+                try await Self.report(cluster, at: 0).written != Self.present
+            }
+        }
         let late: Int = try cluster.run { cluster in try await Self.report(cluster, at: 0).written }
         #expect(late == Self.present + 1)
     }
@@ -115,7 +119,10 @@ extension FormatVersion {
         let report: RunReport = try run.report()
         #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
-        try run.cluster.world.run(for: .seconds(10))
-        #expect(run.cluster.nodes.allSatisfy { $0.logLines.contains { $0.contains("upgraded its formats: nodes") } })
+        try run.cluster.run { cluster in
+            try await cluster.waitUntil("all nodes have logged the upgrade", within: 10) {
+                cluster.nodes.allSatisfy { $0.logLines.contains { $0.contains("upgraded its formats: nodes") } }
+            }
+        }
     }
 }

@@ -120,7 +120,12 @@ import Testing
             }
             #expect("\(String(describing: refusal))".contains("has incomplete data"))
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[0]) == nil)
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.waitUntil("all replicas have healed", within: 30) {
+                for node in cluster.nodes where try await !IncompleteReplicaTests.incomplete(node).isEmpty {
+                    return false
+                }
+                return true
+            }
             for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
         }
     }
