@@ -25,8 +25,9 @@ import Testing
         try cluster.startAll()
         cluster.nodes[2].machine.kill()
         for number in [0, 1, 3, 4] { cluster.nodes[number].gossip.connectionBroke(cluster.nodes[2].id) }
-        try cluster.world.run(for: .seconds(3))
-        #expect(cluster.believers(in: 2).isEmpty)
+        try cluster.world.run(until: "all see the killed node down", within: .seconds(3)) {
+            cluster.believers(in: 2).isEmpty
+        }
     }
 
     @Test func aBrokenConnectionToALiveNodeConvictsNobody() throws {
@@ -88,8 +89,9 @@ import Testing
         cluster.nodes[1].machine.kill()
         try cluster.world.run(for: .seconds(30))
         cluster.restart(1)
-        try cluster.world.run(for: .seconds(2))
-        #expect(cluster.upPairCount == count * (count - 1))
+        try cluster.world.run(until: "all see each other up", within: .seconds(2)) {
+            cluster.upPairCount == count * (count - 1)
+        }
     }
 
     @Test func aQuickRestartIsSeenAsDownAndUp() throws {
@@ -122,8 +124,7 @@ import Testing
         #expect(cluster.upPairCount == 42)
         try cluster.world.run(for: .seconds(60))
         cluster.net.isolated = []
-        try cluster.world.run(for: .seconds(3))
-        #expect(cluster.upPairCount == 56)
+        try cluster.world.run(until: "all see each other up", within: .seconds(3)) { cluster.upPairCount == 56 }
     }
 
     @Test func theSameSeedGivesTheSameHistory() throws {

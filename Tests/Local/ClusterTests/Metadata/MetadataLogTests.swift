@@ -269,9 +269,10 @@ import Testing
             harness.restart(1)
             try await harness.start(1, native: 9999)
         }
-        try harness.world.run(for: .seconds(2))
         let id = try #require(harness.ids[1])
-        #expect(harness.logs[0]?.current?.member(id)?.native.port == 9999)
+        try harness.world.run(until: "the first node knows the new port", within: .seconds(2)) {
+            harness.logs[0]?.current?.member(id)?.native.port == 9999
+        }
         #expect(harness.logs[0]?.current?.members.count == 3)
     }
 

@@ -207,8 +207,9 @@ import Testing
                 }
                 try await test.engine.flush()
             }
-            try await host.time.sleep(for: .seconds(250))
-            #expect(table.sstables.isEmpty && table.counters.droppedFileCount == 2)
+            try await test.wait(until: "both expired files are dropped", within: .seconds(250)) {
+                table.sstables.isEmpty && table.counters.droppedFileCount == 2
+            }
         }
     }
 
@@ -270,8 +271,7 @@ import Testing
             try await host.time.sleep(for: .seconds(5))
             #expect(taken.readDepth == 4 && free.readDepth == 1)
             taken.compactionLock.unlockExclusive()
-            try await host.time.sleep(for: .seconds(5))
-            #expect(taken.readDepth == 1)
+            try await test.wait(until: "the unlocked table is merged", within: .seconds(5)) { taken.readDepth == 1 }
         }
     }
 

@@ -173,8 +173,9 @@ import Testing
             }
             machine.disk.faults.failureProbability = 0
             try await test.engine.compact(table: EngineChange.table)
-            try await host.time.sleep(for: .seconds(1))
-            #expect(machine.disk.files().filter { $0.hasSuffix(".sst") }.count == 1)
+            try await test.wait(until: "only the merged file is left", within: .seconds(1)) {
+                machine.disk.files().filter { $0.hasSuffix(".sst") }.count == 1
+            }
             #expect(try await test.visible(now: host.time.wallSeconds).count == 60)
         }
     }
