@@ -98,7 +98,7 @@ extension ShardExecutor {
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         asked.command.columns = nil
-        asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
+        asked.omitsDeadRows = coordination.view.messages.formats >= .liveRows
         coordination.rowReads.fetch(pending, question, plan, asked, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
