@@ -132,7 +132,7 @@ import Testing
     private static let matrix: [Line] = ofData + ofSchema + ofRoles + ofBackups
 
     /// What is answered to those who may ask where this server does not have what they want.
-    private static let absences = ["are disabled.", "couldn't be loaded", "until the node has started."]
+    private static let absences = ["are disabled.", "couldn't be loaded", "has no backups."]
 
     private let node: NodeUnderTest
 
