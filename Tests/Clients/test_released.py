@@ -3,6 +3,7 @@
 import decimal
 import pathlib
 import tarfile
+import time
 
 import cassandra
 import pytest
@@ -58,14 +59,21 @@ def opened(request, make_node):
     with tarfile.open(request.param) as archive:
         archive.extractall(node.folder, filter="data")
     node.start()
+    # Release 1.0 stored unsorted keys, which a node moves in the background after it has started.
+    deadline = time.monotonic() + 30
+    while request.param.name == "998ccc5.tar.gz" and "Moved rows whose keys" not in node.log.read_text():
+        assert time.monotonic() < deadline, node.end_of_log()
+        time.sleep(0.02)
     with connections.connected(node, KEYSPACE) as session:
         yield session
 
 
-@pytest.mark.parametrize("statement, rows", [(answer[0], answer[1:]) for answer in ANSWERS], ids=lambda value: str(value)[:60])
-def test_what_a_release_stored_is_there(opened, statement, rows):
-    given = [row[0] if len(row) == 1 else tuple(row) for row in opened.execute(statement)]
-    assert given == list(rows)
+def test_what_a_release_stored_is_there(opened):
+    given = [
+        (statement, *(row[0] if len(row) == 1 else tuple(row) for row in opened.execute(statement)))
+        for statement, *_ in ANSWERS
+    ]
+    assert given == ANSWERS
 
 
 def test_what_a_release_stored_can_be_changed(opened):
