@@ -50,8 +50,8 @@ public enum DiskEntryKind: Sendable, Equatable {
 public enum DiskOpenMode: Sendable {
     /// For reading; the file must exist.
     case read
-    /// Like `read`, but bypasses the page cache where the file system allows it, so that reads return what is on the
-    /// device.
+    /// Like `read`, but reads return what is on the device. They neither use nor fill the page cache, as far as the
+    /// file system allows.
     case readFromMedium
     /// For reading and writing; the file must not exist.
     case create
@@ -105,7 +105,7 @@ public protocol LogFile: AnyObject, Sendable {
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int)
 
     /// The mapped memory, if any, valid while the file is retained. Copying into it is equivalent to `store`. Shards
-    /// that cache it avoid retaining the shared file object for every write.
+    /// that cache this pointer avoid contending on the file's reference count for every write.
     var storedMemory: UnsafeMutableRawPointer? { get }
 
     /// Prepares a range for `store`. Otherwise the first store to a page may block the loop on the disk.

@@ -2,7 +2,7 @@
 public struct TransportIdentity: Sendable {
     /// In PEM, with the leaf certificate first.
     public var certificateChain: [UInt8]
-    /// In PEM, without a passphrase.
+    /// The private key in PEM, without a passphrase.
     public var privateKey: [UInt8]
 
     public init(certificateChain: [UInt8], privateKey: [UInt8]) {

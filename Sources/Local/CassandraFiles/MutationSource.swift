@@ -18,7 +18,7 @@ package final class MutationSource: PieceSource {
     private let translation: TableTranslation
     /// The timestamp range from the statistics. It is set if no checksum protects the header's base timestamp.
     private let timestamps: (minimum: Int64, maximum: Int64)?
-    /// If false, range tombstones keep the SSTable's original bounds, which a dump must show.
+    /// Whether the SSTable is being imported. If not, range tombstones keep their original bounds, as a dump requires.
     private let isImport: Bool
     private var writer: PieceWriter
     /// The range tombstone that is currently open.
@@ -39,7 +39,7 @@ package final class MutationSource: PieceSource {
         self.writer = PieceWriter(table: translation.table.id, importedSeconds: importedSeconds)
     }
 
-    /// In decompressed bytes.
+    /// The read position, in decompressed bytes.
     package var offset: Int { reader.offset }
     package var byteCount: Int { reader.byteCount }
 

@@ -236,8 +236,8 @@ package struct TableTranslation: Sendable {
         return bytes
     }
 
-    /// Whether a row becomes a regular row. A compact table without clustering columns stores its row as the static
-    /// row.
+    /// Whether an SSTable row becomes a regular row. A static row does if it is the table's only row in each partition,
+    /// which is how Cassandra stores a compact table without clustering columns.
     func isRow(_ row: CassandraRow) -> Bool { !row.isStatic || isStaticRowTheRow }
 
     // MARK: Rows

@@ -1,5 +1,5 @@
 /// A fast reader for the most common plain row: written by one statement without a TTL, so that all cells have the
-/// row's timestamp, no flags, and values below 16 KiB. Reading a cell takes about a dozen instructions.
+/// row's timestamp and no flags, and with values below 16 KiB. Reading a cell takes about a dozen instructions.
 ///
 /// Hot: wherever rows are written, counted or hashed. The bytes may come from a peer, so every read is checked.
 public struct UniformRow {

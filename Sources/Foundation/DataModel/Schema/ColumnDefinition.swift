@@ -42,8 +42,8 @@ public struct ColumnDefinition: Hashable, Sendable {
 /// A column that was dropped from a table.
 public struct DroppedColumn: Hashable, Sendable {
     public var name: String
-    /// The ID of its cells, if it was dropped at an explicit timestamp: a re-added column of the same name keeps the
-    /// cells written after that. Otherwise `noID`, and a re-added column starts empty.
+    /// The ID of the column's cells, if the column was dropped at an explicit timestamp. A re-added column of the same
+    /// name then keeps the cells written after that timestamp. Otherwise `noID`, and a re-added column starts empty.
     public var id: UInt16
     public var kind: ColumnKind
     public var type: CQLType

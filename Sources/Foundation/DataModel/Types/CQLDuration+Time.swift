@@ -36,8 +36,8 @@ extension CQLDuration {
         let (year, month) = CQLDuration.month(of: milliseconds)
         let (startYear, startMonth) = CQLDuration.month(of: start)
         let distance: Int = (year - startYear) * 12 + (month - startMonth)
-        // The months alone give an upper bound for the factor. With days in the duration, the bound overshoots more the
-        // longer the distance is, so use a binary search for the last multiple that does not.
+        // The months alone give an upper bound for the factor. If the duration has days, that bound can be far too
+        // high, so use a binary search for the last multiple that is not after the timestamp.
         var low = 0
         var high: Int = distance / Int(months)
         while low < high {

@@ -82,7 +82,8 @@ public enum CQLIdentifier {
         return text + "\""
     }
 
-    /// Whether the name is a lowercase letter followed by lowercase letters, digits and underscores.
+    /// Whether CQL parses the unquoted name unchanged: a lowercase letter, then lowercase letters, digits and
+    /// underscores.
     private static func isPlain(_ name: String) -> Bool {
         guard let first = name.utf8.first, first >= UInt8(ascii: "a"), first <= UInt8(ascii: "z") else { return false }
         return name.utf8.allSatisfy { byte in

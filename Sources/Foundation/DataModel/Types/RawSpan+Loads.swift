@@ -22,7 +22,7 @@ extension RawSpan {
         UInt64(bigEndian: unsafe unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    /// Compares lexicographically as unsigned bytes.
+    /// Compares as unsigned bytes, like `memcmp`. A prefix sorts before the longer string.
     @inline(__always)
     func order(against other: RawSpan) -> Int {
         ByteOrder.compare(self, other)

@@ -52,8 +52,8 @@ public enum Murmur3 {
         return UInt64(truncatingIfNeeded: Word(littleEndian: word))
     }
 
-    /// Loads the last one to seven bytes, little-endian. If there are fewer than eight bytes, `count` covers all of
-    /// them.
+    /// Loads the last `count` bytes (one to seven), little-endian. If `bytes` is shorter than eight bytes, `count` must
+    /// be its entire length.
     @inlinable
     @inline(__always)
     static func last(_ count: Int, of bytes: RawSpan) -> UInt64 {

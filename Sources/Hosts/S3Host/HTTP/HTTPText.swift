@@ -35,7 +35,7 @@ extension StringProtocol {
         return String(self[...last].drop(while: \.isWhitespace))
     }
 
-    /// Whether it is not empty, and has only ASCII letters, digits and the given characters.
+    /// Whether the text is not empty, and has only ASCII letters, digits and the given characters.
     func isAlphanumeric(or others: String) -> Bool {
         !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || others.contains($0)) }
     }

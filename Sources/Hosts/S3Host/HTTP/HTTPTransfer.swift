@@ -4,7 +4,7 @@ import Synchronization
 struct HTTPTransfer: Sendable {
     struct Response: Sendable {
         var status: Int = 0
-        /// By lower-case name.
+        /// The response headers, keyed by lowercase name.
         var headers: [String: String] = [:]
         var body: [UInt8] = []
     }

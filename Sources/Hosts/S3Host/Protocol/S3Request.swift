@@ -17,7 +17,7 @@ struct S3Request: Sendable {
     /// Nil for the bucket itself.
     let key: String?
     var query: [String: String] = [:]
-    /// By lower-case name.
+    /// The request headers, keyed by lowercase name.
     var headers: [String: String] = [:]
     var body: Body?
     var responseByteLimit: Int = 1 << 20

@@ -19,7 +19,7 @@ final class StoredDirectory {
     var names: [String: DiskEntry] = [:]
     var durableNames: [String: DiskEntry] = [:]
 
-    /// In ascending order of their bytes.
+    /// The entry names, in ascending byte order.
     var sortedNames: [String] { sortedByBytes(names.keys) }
 }
 

@@ -12,8 +12,8 @@ import Primitives
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedDisk: @unchecked Sendable {
     package var faults = DiskFaults()
-    /// If set, the power fails when the next operation after this many starts. That operation is in flight, so it is
-    /// kept, lost or torn.
+    /// If set, the number of operations after which the power fails. It fails as the next operation starts, so that
+    /// operation is kept, lost or torn.
     package var crashAfterOperation: Int?
     /// The number of operations started, including failed ones. `readIfCached` and `close` do not count.
     package private(set) var operationCount = 0

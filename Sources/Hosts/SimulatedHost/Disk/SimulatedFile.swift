@@ -169,8 +169,8 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
             file.write(bytes, at: offset, sequence: sequence)
             return sequence
         } failure: {
-            // A part may have reached the disk. Make it durable now, so that a later crash cannot replay it over a
-            // newer write to the same offset.
+            // Part of the write may have reached the disk. Make that part durable now, so that a later crash cannot
+            // replay it over a newer write to the same offset.
             let pages: Int = mount.disk.generator.below(bytes.count / 4_096)
             let sequence: UInt64 = mount.disk.nextChange()
             file.write(Array(bytes.prefix(pages * 4_096)), at: offset, sequence: sequence)

@@ -11,7 +11,7 @@ package final class SimulatedBucket: @unchecked Sendable {
     package internal(set) var openUploadCount: Int = 0
     private var objects: [String: [UInt8]] = [:]
 
-    /// In ascending byte order.
+    /// The object keys, in ascending byte order.
     package var keys: [String] { objects.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) } }
 
     package var storedByteCount: Int { objects.values.reduce(0) { $0 + $1.count } }

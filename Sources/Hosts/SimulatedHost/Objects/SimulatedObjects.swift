@@ -40,7 +40,7 @@ package final class SimulatedObjects: @unchecked Sendable {
     package var faults: Faults = Faults()
     /// Called for every request just before it takes effect, and can make it fail.
     package var intercept: ((Request) -> Failure?)?
-    /// Small, so that test files have several parts.
+    /// The size of an upload part. It is small, so that test files have several parts.
     package var partByteCount: Int = 16 << 10
     private var buckets: [String: SimulatedBucket] = [:]
     private var generator: SeededGenerator

@@ -55,7 +55,7 @@ final class LoopQueue: @unchecked Sendable {
     /// Runs one turn. While clients are active, it lasts as long as the preceding socket handling. Under light load
     /// turns are short and requests barely wait; under heavy load jobs get half of the time.
     ///
-    /// - Parameter paused: when the previous turn ended with jobs left.
+    /// - Parameter paused: the time at which the previous turn ended, if it left jobs in the queue.
     private func runTimeSlice(after paused: UInt64? = nil) {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds

@@ -54,7 +54,7 @@ public struct SpeculativeExecution: Sendable, Equatable {
 
 /// A change in the state of a session's connections.
 package enum ConnectionNotice: Sendable {
-    /// A connection was established.
+    /// A connection was established, initially or after an outage.
     case connected(SocketAddress)
     /// A connection was closed, but not by this session.
     case lost(SocketAddress)

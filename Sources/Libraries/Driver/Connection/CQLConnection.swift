@@ -138,7 +138,7 @@ public final class CQLConnection: Sendable {
         }
     }
 
-    /// Executes a batch, preparing its statements again one by one as the server reports them unprepared.
+    /// Executes a batch. Each statement that the server reports as unprepared is prepared again, one at a time.
     private func batch(
         _ statements: [BatchStatement], _ type: BatchType, _ request: SessionRequest
     ) async throws -> QueryResult {

@@ -9,7 +9,7 @@ package struct SessionRequest: Sendable {
         case prepared(PreparedStatement, values: [(any CQLEncodable)?])
         case batch([BatchStatement], BatchType)
 
-        /// Whether it is a SELECT, which is always safe to retry.
+        /// Whether the request is a SELECT, which is always safe to retry.
         var isSelect: Bool {
             switch self {
             case .text(let text, _): Content.isSelect(text)
@@ -18,7 +18,7 @@ package struct SessionRequest: Sendable {
             }
         }
 
-        /// Whether it is a backup statement. A second execution would start a second job.
+        /// Whether the request is a backup statement. A second execution would start a second job.
         var isBackup: Bool {
             switch self {
             case .text(let text, let values): values.isEmpty && BackupStatement.begins(text)
@@ -27,7 +27,7 @@ package struct SessionRequest: Sendable {
             }
         }
 
-        /// Whether it waits for a backup job or lists all backups of a destination. Such requests have no timeout.
+        /// Whether the request waits for a backup job or lists a destination's backups. Such requests have no timeout.
         var isLongRunning: Bool {
             switch self {
             case .text(let text, _): isBackup && Content.isLongRunning(text)
@@ -50,7 +50,7 @@ package struct SessionRequest: Sendable {
 
     package let content: Content
     package var options: QueryOptions
-    /// Whether it is safe to execute twice.
+    /// Whether the request is safe to execute twice.
     package var isIdempotent = false
     /// The routing token. For a prepared statement it is computed from the bound values instead.
     package var token: Token?

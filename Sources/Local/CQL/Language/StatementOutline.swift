@@ -63,8 +63,8 @@ private struct OutlineScan {
         self.bytes = bytes
     }
 
-    /// Advances past the next gap and returns it with its offset. The gap is nil at the end of the text. Returns nil
-    /// for unsupported syntax.
+    /// Advances past the next gap and returns the gap and its offset. At the end of the text, the result's `gap` is
+    /// nil. For unsupported syntax, the result itself is nil.
     mutating func nextGap() -> (gap: StatementOutline.Gap?, start: Int)? {
         while offset < bytes.count {
             let start: Int = offset

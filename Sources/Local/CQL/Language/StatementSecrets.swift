@@ -125,7 +125,7 @@ package enum StatementSecrets {
 
     // MARK: Syntax errors
 
-    /// Returns the offset where secrets may start, if it is at or before the lexeme at which parsing failed.
+    /// Returns the offset where secrets may start, or nil if none start at or before the lexeme where parsing failed.
     static func offset(in lexemes: [Lexeme], of bytes: [UInt8], upTo position: Int) -> Int? {
         if let start = credentialsOffset(lexemes, bytes), start <= Int(lexemes[position].start) { return start }
         guard let name = nameIndex(lexemes, isStrict: true), name < position else { return nil }

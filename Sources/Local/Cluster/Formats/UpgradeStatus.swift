@@ -49,7 +49,7 @@ package struct UpgradeStatus: Sendable {
     }
 
     /// Returns the time of the switch, in seconds since 1970. It is `delay` after the latest node start, so that each
-    /// node can still be rolled back to the previous release.
+    /// node can be rolled back to the previous release until then.
     package func dueSeconds(after delay: Duration) -> Int64? {
         guard next != nil, let last = nodes.map(\.startedSeconds).max() else { return nil }
         let (sum, isTooLate) = last.addingReportingOverflow(delay.components.seconds)

@@ -3,8 +3,8 @@
 ///     heartbeats, responses, goodbyes, disconnects ──▶ FailureDetector ──▶ [Action] ──▶ GossipLoop ──▶ pings, Liveness
 ///
 /// A peer is marked up only when it responds directly. A heartbeat relayed by another node just triggers a ping. A peer
-/// is marked down when it announces its shutdown, when its generation changes, when the failure detector convicts it
-/// (by phi or heartbeat age), or when its connection breaks and several pings then go unanswered.
+/// is marked down when it announces its shutdown, when its generation changes, when phi or its heartbeat age exceeds
+/// the limit, or when its connection breaks and several pings then go unanswered.
 ///
 /// A pure value: it sends nothing and reads no clock. Times are nanoseconds of the caller's monotonic clock.
 package struct FailureDetector: Sendable {

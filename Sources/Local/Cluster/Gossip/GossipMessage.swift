@@ -8,8 +8,9 @@ package import Primitives
 ///     states   := count vint · (node (16) · heartbeat · version u32 · count vint · entry*)*
 ///     entry    := key u8 · version u32 · length vint · UTF-8
 ///
-/// All verbs use this format. A syn has digests, an ack the wanted digests and states, an ack2 states. A hello, its
-/// response and a goodbye have the sender's state. A ping and its response have only the heartbeat.
+/// All verbs use this format. A syn has digests. An ack has states and the digests of the states that it requests. An
+/// ack2 has states. A hello and its response have the sender's state, and a goodbye has its final state. A ping and its
+/// response have only the heartbeat.
 package struct GossipMessage: Hashable, Sendable {
     package var heartbeat: Heartbeat
     package var digests: [GossipDigest] = []

@@ -7,7 +7,7 @@ package struct CreateFunctionStatement: Hashable, Sendable {
     /// CALLED ON NULL INPUT; otherwise any null argument makes the result null.
     package let isCalledOnNullInput: Bool
     package let returnType: TypeName
-    /// In lower case.
+    /// The language name, in lowercase.
     package let language: String
     package let body: String
 }

@@ -1,7 +1,7 @@
 /// A statement with its text and its bind markers.
 package struct ParsedStatement: Hashable, Sendable {
     package let statement: Statement
-    /// In order of appearance; `BindMarkerReference.index` points here.
+    /// The bind markers in order of appearance, indexed by `BindMarkerReference.index`.
     package let bindMarkers: [BindMarker]
     /// The text that was parsed, unchanged.
     package let text: String

@@ -14,7 +14,7 @@ package struct SelectStatement: Hashable, Sendable {
     package let allowsFiltering: Bool
     /// USING TIMEOUT: a literal or a bind marker.
     package let timeout: Term?
-    /// Whether it reads `changes(table)`.
+    /// Whether the statement reads `changes(table)`.
     package var readsChanges: Bool = false
 }
 
