@@ -181,6 +181,7 @@ package struct AdminClient: Sendable {
 
     /// - Parameters:
     ///   - authority: the Host header, or nil to use the address, which an admin port without passwords requires.
+    ///   - patience: the maximum time without any data from the node.
     ///   - hear: called with each line of a streamed response, and returns whether to continue. Nil for other
     ///     responses.
     private func exchange(

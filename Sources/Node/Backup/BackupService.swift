@@ -173,7 +173,7 @@ package final class BackupService: Sendable {
         let listing: BackupListing = try await context.destinations.open(destination)
             .listing(in: BackupLayout(cluster: metadata.clusterID).manifests, of: id)
         if let manifest = listing.backups.first { return manifest.scope == .cluster }
-        // A manifest may be missing only because its directory is unmounted.
+        // A missing manifest may still exist, in a directory that is unmounted.
         return !listing.unreadable.isEmpty || !metadata.discardedBackups.contains(id)
     }
 

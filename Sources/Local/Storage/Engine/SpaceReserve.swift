@@ -1,7 +1,7 @@
 package import Environment
 
-/// A file that reserves disk space and is deleted when the disk is full, so that the node can still start and tables
-/// can be truncated.
+/// A file that reserves disk space while there is enough. It is deleted when the disk is full, so that the node can
+/// still start and tables can be truncated.
 package struct SpaceReserve: Sendable {
     private static let byteCount: Int = 8 << 20
     /// The disk counts as full below this much free space.

@@ -137,7 +137,7 @@ extension StorageEngine {
             do throws(DiskError) {
                 try await disk.syncDirectory(path.isEmpty ? "/" : String(path))
             } catch {
-                // Ancestors that the process may not open were not created by it.
+                // An ancestor that the process may not open existed before the process started.
                 return
             }
         }
@@ -196,7 +196,8 @@ extension StorageEngine {
         return (log, notes, known != nil)
     }
 
-    /// After a start on a full disk, retries flushing the replayed data and then discards the old commit log.
+    /// After a start on a full disk, retries flushing the replayed data until there is space, and then discards the old
+    /// commit log.
     ///
     /// - Parameter tables: tables that were dropped and are defined again. They are created only after that.
     private func finishReplay(_ tables: [TableDefinition]) {

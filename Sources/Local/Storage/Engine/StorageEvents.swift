@@ -74,7 +74,7 @@ package final class StorageHealth: Sendable {
 
     private struct State: Sendable {
         var counts: [StorageEvent.Kind: Int] = [:]
-        /// In order of occurrence.
+        /// The current reasons for rejecting writes, in order of occurrence.
         var refusals: [(part: Part, reason: StorageError)] = []
         var quarantined: [QuarantinedSSTable] = []
         var healedCount = 0

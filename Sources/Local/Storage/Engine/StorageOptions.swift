@@ -14,10 +14,10 @@ public struct StorageOptions: Sendable, Hashable {
 
     /// The directory for everything except the commit log (`data_file_directories`).
     public var dataDirectory: String
-    /// (`commitlog_directory`)
+    /// The directory of the commit log (`commitlog_directory`).
     public var commitLogDirectory: String
     public var sync: Sync = .batch
-    /// (`commitlog_segment_size`)
+    /// The size of a commit log segment (`commitlog_segment_size`).
     public var segmentByteCount: Int = 32 << 20
     /// When the commit log exceeds this size, the tables in its oldest segment are flushed (`commitlog_total_space`).
     public var logSpaceByteCount: Int = 1 << 30

@@ -63,8 +63,9 @@ extension TableStore {
         return wishes
     }
 
-    /// Deduplicating text copies waits until streams and other compactions have finished. It is skipped for time
-    /// windows: a streamed SSTable spans all windows, and merging them would keep old ones from being dropped in full.
+    /// Returns the work that deduplicates indexed texts, once streams and other compactions have finished. Time-window
+    /// tables are skipped: a streamed SSTable spans all windows, and merging them would keep old windows from being
+    /// dropped in full.
     private func textCopiesRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
         guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
             !(compaction.strategy is TimeWindowStrategy)

@@ -90,7 +90,7 @@ public final class TableStore: @unchecked Sendable {
     /// Updates the table's definition.
     func replaceDefinition(_ definition: TableDefinition) {
         let before: TableOptions = self.definition.options
-        // Cached hashes omit purgeable data, so they stay valid only while the set of purgeable data can only grow.
+        // Cached hashes omit purgeable data, so they are valid only as long as purgeable data stays purgeable.
         if before.gcGraceSeconds != definition.options.gcGraceSeconds
             || before.tombstoneGC != definition.options.tombstoneGC
         {

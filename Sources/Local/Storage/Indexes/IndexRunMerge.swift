@@ -10,7 +10,7 @@ struct IndexRunMerge {
     }
 
     private let runs: [IndexRun]
-    /// A min-heap.
+    /// A min-heap of the runs' current entries.
     private var heads: [Head] = []
 
     init(_ runs: [IndexRun]) {

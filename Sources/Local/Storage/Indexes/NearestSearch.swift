@@ -190,8 +190,7 @@ struct NearestSearch {
         var searched: Set<Int> = []
         try await search(source, lists, by: queryVector, &searched)
         // The largest dot products are far out in the query's direction. But a vector is in the list of its nearest
-        // centroid, which for a rare vector is a short one. The query's magnitude says nothing about that of the stored
-        // vectors.
+        // centroid, which for a rare vector is short. The query's magnitude is unrelated to that of the stored vectors.
         guard queryVector.similarity == .dotProduct, searched.count < lists.count else { return }
         let scale: Float = lists.medianLength / VectorLists.length(of: queryVector.numbers)
         guard scale.isFinite else { return }

@@ -18,7 +18,7 @@ struct VectorGroup {
         /// Quantized vectors take a quarter of the space, but are too imprecise in low dimensions.
         init(dimension: Int) { self = dimension < 64 ? .exact : .quantized }
 
-        /// Chooses the encoding for a file. It also stays exact if quantization would blur the order of neighbors, as
+        /// Chooses the encoding for a file. Vectors stay exact if quantization would blur the order of neighbors, as
         /// when one component has a much larger scale, or an outlier has pulled a centroid far from the other vectors.
         ///
         /// - Parameter sample: vectors of the file, stored contiguously.

@@ -9,7 +9,7 @@ package struct DeletionSummary: Equatable, Sendable {
     /// Assumes the worst.
     package static let unknown = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min)
 
-    /// Also assumes the worst, but persists even when the SSTable is readable. It marks an SSTable whose rows were
+    /// A worst-case summary that is kept even when the SSTable is readable. It marks an SSTable whose rows were
     /// refetched from a replica that had itself lost tombstones.
     static let tainted = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min + 1)
 

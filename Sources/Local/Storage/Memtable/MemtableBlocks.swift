@@ -2,7 +2,7 @@ import DataModel
 
 /// A view of a partition in a memtable's arena. It is valid for the lifetime of the memtable.
 ///
-///     partition := key size u32 · row count u32 · rows · rest · last position u64 · key
+///     partition := key size u32 · row count u32 · rows · extras · last position u64 · key
 ///
 /// `rows` is the address of the row if there is only one, and otherwise the root of the row tree. `extras` holds rarely
 /// used fields and is allocated on demand.
@@ -65,7 +65,7 @@ public struct MemtablePartition {
 
 /// The rarely used fields of a partition: its tombstone, static row and range tombstones.
 ///
-///     rest := deletion timestamp i64 · deletion seconds i64 · static row's newest version · number of its ranges u32
+///     extras := deletion timestamp i64 · deletion seconds i64 · static row's newest version · range count u32
 struct PartitionExtras {
     static let byteCount: Int = 32
     static let staticVersionOffset: Int = 16

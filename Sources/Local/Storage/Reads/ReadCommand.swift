@@ -47,7 +47,8 @@ extension [ClusteringSlice] {
 /// Describes a local read: its partitions, rows and direction.
 public struct ReadCommand: Sendable, Hashable {
     public var partitions: PartitionRange
-    /// Ascending and disjoint, even in a reversed read. If empty, only partitions and their static rows are returned.
+    /// The selected rows, as ascending, disjoint slices, even in a reversed read. If there are none, only partitions
+    /// and their static rows are returned.
     public var slices: [ClusteringSlice]
     /// Used when paging: replaces `slices` for the first partition, if `partitions` starts immediately before its key.
     public var firstPartitionSlices: [ClusteringSlice]?

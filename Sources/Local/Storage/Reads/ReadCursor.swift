@@ -371,7 +371,8 @@ public final class ReadCursor {
 
     /// After this many reported dead rows, the cursor refreshes `deadPartition` and requests a background scan here.
     private static var deadRowsPerRefresh: Int { internalLimit(64, small: 2) }
-    /// After this many, the read waits for the scan, so that it does not count already scanned rows as tombstones.
+    /// After this many reported dead rows, the read waits for the background scan, so that it does not count already
+    /// scanned rows as tombstones.
     private static let deadRowsPerWait = 1_024
 
     /// Rows up to this bound are skipped, even if sources still return them.

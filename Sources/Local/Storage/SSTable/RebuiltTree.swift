@@ -5,7 +5,8 @@ internal import Primitives
 /// entry points at the corrupt range, so that a read there fails instead of returning nothing.
 struct RebuiltTree: ~Copyable {
     private let holes: [BlockLocation]
-    /// Whether any hole may have lost entire partitions, rather than only part of a partition that continues into it.
+    /// Whether every hole may have lost entire partitions. If not, it can lose only the rest of a partition that
+    /// continues into it.
     private let isEveryHoleLoss: Bool
     private let index = IndexBuilder()
     private var previous: FoundBlock?

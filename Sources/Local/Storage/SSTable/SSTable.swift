@@ -125,8 +125,8 @@ public final class SSTable: Sendable {
         return decodeFilterPart(UnsafeRawBufferPointer(scratch), at: location.offset, cache)
     }
 
-    /// Verifies, decodes and caches a filter part. If it is corrupt, notifies the observer and returns nil; reads skip
-    /// it.
+    /// Verifies, decodes and caches a filter part. If the part is corrupt, notifies the observer and returns nil. Reads
+    /// then proceed without that part.
     func decodeFilterPart(
         _ stored: UnsafeRawBufferPointer, at offset: Int, _ cache: BlockCache?
     ) -> PartitionFilter? {

@@ -180,7 +180,8 @@ struct PostingCursor {
         block == lastBlock ? lastDocument : Int(list.littleEndian32(at: skipOffset(block)))
     }
 
-    /// The stored value assumes the average length at write time. A larger average shrinks it at most proportionally.
+    /// Returns a lower bound on a block's damping. The stored value assumes the average length at write time. A larger
+    /// average shrinks it at most proportionally.
     @inline(__always)
     private func leastDamping(of block: Int) -> Double {
         let stored: Double = Double(Float(bitPattern: list.littleEndian32(at: skipOffset(block) &+ 8)))

@@ -18,7 +18,7 @@ package struct AnalyzerChain: Hashable, Sendable {
     struct GramSizes: Hashable, Sendable {
         static let largest: Int = 32
 
-        /// In code points.
+        /// The n-gram lengths, in code points.
         var sizes: ClosedRange<Int>
         /// Whether to emit only edge n-grams, at the start of the token.
         var isEdge: Bool

@@ -12,7 +12,7 @@ struct CJKBigrams {
 
     private let keepsUnigrams: Bool
     private var last: Character?
-    /// The end offset of the token that contains `last`. The run continues if the next token starts there.
+    /// The end offset of the token whose final character is `last`. The run continues if the next token starts there.
     private var runEnd: Int = -1
     /// The positions that were added by splitting tokens.
     private var addedCount: Int = 0
@@ -24,7 +24,7 @@ struct CJKBigrams {
     mutating func add(_ token: TextToken, _ take: (TextToken) -> Void) {
         if token.start != runEnd { finish(take) }
         let term: UnsafeRawBufferPointer = token.term
-        // If a filter has changed the length, offsets in the term are not those in the text.
+        // If a filter changed the term's length, its offsets do not map to the text, so use the whole token's.
         let isAligned: Bool = term.count == token.end - token.start
         var (offset, position): (Int, Int) = (0, token.position + addedCount)
         while offset < term.count {

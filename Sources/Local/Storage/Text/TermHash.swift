@@ -1,4 +1,5 @@
-/// A term condensed into three integers. Together with its length, they uniquely identify a term of up to 24 bytes.
+/// A term packed into three integers. With the term's length, they identify a term of up to 24 bytes exactly. Longer
+/// terms can collide.
 ///
 /// Hot: once or twice per analyzed word.
 struct TermHash: Equatable {

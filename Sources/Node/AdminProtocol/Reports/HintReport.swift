@@ -91,7 +91,7 @@ package struct PendingHintsReport: Report {
 /// The replicas of a partition (`nodetool getendpoints`).
 package struct ReplicasReport: Report {
     package var token: Int64
-    /// In ring order.
+    /// The endpoints, in ring order.
     package var endpoints: [Endpoint]
 
     package init(token: Int64, endpoints: [Endpoint]) {

@@ -62,7 +62,7 @@ package struct RingNode: Report {
     /// The fraction of the data that the node owns, from 0 to 1.
     package var owned: Double?
     package var releaseVersion: String
-    /// Sorted. Empty if only the token count was requested.
+    /// The node's tokens, ascending. Empty if only the token count was requested.
     package var tokens: [Int64]
     /// What the node reports that it currently cannot do, and why. Nil if it is healthy.
     package var condition: String?

@@ -25,7 +25,8 @@ struct MetricSampler: Sendable {
     private var coverageDueNanoseconds: UInt64 = 0
 
     private static let coverageIntervalNanoseconds: UInt64 = 30_000_000_000
-    /// Coverage visits every range of every table. With a large schema, its interval is this multiple of its cost.
+    /// Computing repair coverage visits every range of every table. With a large schema, the delay until the next
+    /// computation is this multiple of the time that the last one took.
     private static let coverageRestFactor: UInt64 = 2_000
     private static let counted: [(RequestKind, HistoryMetric)] = [
         (.read, .reads), (.write, .writes), (.range, .scans), (.conditionalRead, .serialReads),

@@ -25,7 +25,8 @@ struct RepairCoverage: Sendable {
         return QualifiedTable.repairedShares(of: continuous, since: oldest)
     }
 
-    /// The mean over all tables; nil if no table has more than one replica.
+    /// Returns the unweighted mean of the tables' repaired fractions, as a percentage; nil if no table has more than
+    /// one replica.
     func repairedPercent() -> Double? {
         guard let shares = try? repairedShares(), !shares.isEmpty else { return nil }
         return ReportedNumber.percent(shares.values.reduce(0, +) / Double(shares.count))

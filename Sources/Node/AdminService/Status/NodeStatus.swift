@@ -48,7 +48,7 @@ struct NodeStatus: NodeReporting {
             guard metadata.member(NodeID(parts.local.hostID))?.state == .normal else {
                 return Readiness(isReady: false, reason: "The node is not a normal member of its cluster.")
             }
-            // A node serves even without a metadata majority, and must not keep the next node from being started.
+            // A node serves without a metadata majority, so a caller waiting to start the next node must not block.
             return Readiness(
                 isReady: condition.isServing, reason: condition.isHealthy ? nil : "The node \(condition).")
         } catch {

@@ -21,8 +21,8 @@ struct ArchiveCoverage {
     private(set) var chains: [NodeID: [Chain]] = [:]
     private var spans: [NodeID: [Range<Int64>]] = [:]
 
-    /// A node counts again only some time after a gap. Otherwise one write could fall into the end of one replica's gap
-    /// and the start of another's.
+    /// After a gap, a node counts toward coverage again only after a delay. Otherwise one write could fall into the end
+    /// of one replica's gap and the start of another's.
     init(_ logs: [ArchiveLog], base: BackupManifest?, holes: [Hole] = []) {
         for log in logs.sorted(by: { $0.keys.start < $1.keys.start }) {
             var known: [Chain] = chains[log.keys.node] ?? []

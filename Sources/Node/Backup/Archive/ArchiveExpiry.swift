@@ -19,7 +19,7 @@ struct ArchiveExpiry {
     /// - Parameter schedules: must be read after this value was created, or a new schedule would count as dropped.
     func unused(by backups: [BackupManifest], _ schedules: [BackupSchedule]) -> [StoredObject] {
         var needed: Set<UUID> = Set(schedules.map(\.archiveID))
-        // A log may be missing from the listing only because its directory is unmounted.
+        // A log that is missing from the listing may still exist, in a directory that is unmounted.
         for backup in backups {
             guard let name = backup.schedule, let created = backup.scheduleCreatedMicroseconds else { continue }
             needed.insert(BackupSchedule.archiveID(name, created: created, backup.scope, url))

@@ -17,7 +17,7 @@ struct ArchiveHistory {
     /// Ascending by time and by epoch. Each takes effect when the first node applied it.
     let versions: [ArchiveLog.Version]
     let truncations: [ArchivedTruncation]
-    /// By digest. Unreadable placements are omitted.
+    /// The placements, keyed by digest. Unreadable ones are omitted.
     var placements: [UUID: ArchivePlacement] = [:]
 
     init(_ logs: [ArchiveLog]) {

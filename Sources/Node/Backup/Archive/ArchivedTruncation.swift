@@ -37,7 +37,8 @@ struct ArchivedTruncation {
         return found.sorted { ($0.value.stamp, $0.key) < ($1.value.stamp, $1.key) }.map(\.value)
     }
 
-    /// Whether it may have been acknowledged by `time`. It was not if a replica is known to still have had its rows.
+    /// Whether the truncation may have been acknowledged by `time`. It cannot have been if a replica is known to have
+    /// still had its rows.
     func isComplete(at time: Int64, replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> Bool {
         guard last <= time else { return false }
         return replicas.allSatisfy { node in
@@ -48,8 +49,8 @@ struct ArchivedTruncation {
         }
     }
 
-    /// Returns cutoffs for all tokens of all nodes. If a node's record fell into a gap, all it archived before the gap
-    /// is older.
+    /// Returns cutoffs for all tokens of all nodes. If a node's record of the truncation fell into a gap, everything
+    /// that the node archived before the gap predates the truncation.
     func cutoffs(replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> [Cutoff] {
         coverage.chains.keys.sorted().flatMap { (node: NodeID) -> [Cutoff] in
             let own: [Cutoff] = recorded.filter { $0.node == node }

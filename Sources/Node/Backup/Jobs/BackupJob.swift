@@ -33,7 +33,7 @@ package struct BackupJob {
     package var state: State = .queued
     /// The state that the next driver needs in order to resume.
     var checkpoint: JSONValue = .null
-    /// Whether it is too late to cancel it.
+    /// Whether it is too late to cancel the job.
     var isCommitting: Bool = false
     package var endedMicroseconds: Int64?
     package var outcome: Outcome = Outcome()

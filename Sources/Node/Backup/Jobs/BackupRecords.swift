@@ -36,10 +36,10 @@ extension ClusterMetadata {
     /// Enough for a week of a schedule that keeps failing.
     static let keptDiscardedCount: Int = 2_000
 
-    /// In order of submission.
+    /// Returns the unfinished jobs, in order of submission.
     func openJobs() throws -> [BackupJob] { try records(in: "job/").sorted { $0.epoch < $1.epoch } }
 
-    /// In order of completion.
+    /// Returns the finished jobs, in order of completion.
     func endedJobs() throws -> [BackupJob] { try records(in: "ended/").sorted { $0.epoch < $1.epoch } }
 
     func job(_ id: UUID) throws -> BackupJob? { try record("job/\(id)") ?? record("ended/\(id)") }

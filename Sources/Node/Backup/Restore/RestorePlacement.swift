@@ -34,7 +34,7 @@ struct RestorePlacement {
         }.keys.sorted()
     }
 
-    /// - Throws: unless every token has a replica that is not in `absent`.
+    /// - Throws: if some token has no replica outside `absent`.
     func requireReplicas(without absent: [NodeID], name: (NodeID) -> String) throws {
         for keyspace in keyspaces {
             let placement: Placement = try topology.placement(

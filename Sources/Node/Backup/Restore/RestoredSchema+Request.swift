@@ -49,7 +49,7 @@ extension RestoredSchema {
 
     /// Returns the replication of a new keyspace, normalized as the schema stores it.
     ///
-    /// - Throws: unless this cluster can store rows with it.
+    /// - Throws: if this cluster cannot store rows with that replication.
     static func checkedReplication(of keyspace: KeyspaceDefinition, _ datacenters: [String]) throws -> [String: String]
     {
         func refusal(_ reason: String) -> BackupError {

@@ -21,8 +21,8 @@ struct SSTableUploader: Sendable {
     /// The stored objects that an existing backup uses, by fingerprint.
     private var shared: [UUID: BackupObject] = [:]
 
-    /// Much smaller than an upload part, so that the throttle spreads the work evenly and the allocator keeps no large
-    /// buffer for each disk thread.
+    /// The size of one read. It is much smaller than an upload part, so that the throttle spreads the work evenly and
+    /// the allocator keeps no large buffer for each disk thread.
     private static let readByteCount: Int = 128 << 10
 
     init(_ task: NodeTask, earlier: [BackupObject]) async throws {
