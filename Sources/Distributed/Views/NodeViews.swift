@@ -17,7 +17,7 @@ package final class NodeViews: @unchecked Sendable {
     package typealias CheckProgress = @Sendable (Double) -> Bool
 
     private let node: NodeCoordination
-    /// By shard.
+    /// One writer per shard, indexed by shard.
     let writers: [ViewWriter]
     private let requests: CheckRequests
     private let registry: ViewRegistry

@@ -5,9 +5,7 @@ import Environment
 import Logging
 import Primitives
 
-/// The views of the metadata that this node has applied, each with the state of its build and its checks.
-///
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// The materialized views in this node's current schema, each with its build progress and check schedule.
 final class ViewRegistry: @unchecked Sendable {
     /// Confined to loop 0; `Sendable` is unchecked for that reason.
     final class Entry: @unchecked Sendable {
@@ -34,7 +32,7 @@ final class ViewRegistry: @unchecked Sendable {
     }
 
     let node: NodeCoordination
-    /// By shard.
+    /// One writer per shard, indexed by shard.
     let writers: [ViewWriter]
     let log: Logger
     /// Ordered by keyspace and name.
@@ -48,10 +46,10 @@ final class ViewRegistry: @unchecked Sendable {
 
     var host: Host { node.parts.host }
     var topology: Topology { node.shards[0].view.topology }
-    /// On the monotonic clock.
+    /// The current monotonic time.
     var now: Duration { .nanoseconds(host.time.monotonicNanoseconds) }
     var members: [NodeID] { topology.members.filter { $0.state != .left }.map(\.id) }
-    /// The members that checks do not wait for, ascending.
+    /// The nodes that an operator has declared lost and that are down, sorted by ID. View checks do not wait for them.
     var lostNodes: [NodeID] { (metadata?.lostNodes ?? []).filter { !node.parts.liveness.isAlive($0) }.sorted() }
 
     /// Applies new cluster metadata, and returns the entries of the views that have been dropped.

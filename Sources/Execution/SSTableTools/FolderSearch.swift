@@ -46,8 +46,8 @@ package struct FolderSearch {
     package static let schemaName = "schema.cql"
     private static let folderLimit = 100_000
     private static let depthLimit = 16
-    /// Directories older than the live SSTables next to them, searched only if named. Keyspaces may also have these
-    /// names.
+    /// The names of directories that hold older data than the live SSTables next to them. They are searched only if the
+    /// user names them. Keyspaces may also have these names.
     private static let archiveNames: Set<String> = ["snapshots", "backups"]
     private static let systemNames: Set<String> = [
         "system", "system_auth", "system_cluster_metadata", "system_distributed", "system_schema", "system_traces",

@@ -15,26 +15,31 @@ public enum WriteOrigin: UInt8, Sendable, CaseIterable {
     case `import` = 7
 }
 
-/// The origin of a mutation and what its author knew, which `WriteAdmission` checks it against.
+/// A mutation's origin, and the schema, placement and truncations known when it was created. `WriteAdmission` compares
+/// these with the replica's state.
 ///
 ///     ticket := origin u8 · schema epoch u64 · placement epoch u64 · truncation i64
 ///
-/// A field is nil if it does not apply, or if the sender uses a format older than `FormatVersion.checkedWrites`.
+/// A field is nil if it does not apply, or if the sender uses a format older than `FormatVersion.checkedWrites`. Nil is
+/// encoded as 0, and only `placementEpoch` is decoded back to nil. The fields after `truncation` are not part of this
+/// encoding.
 public struct WriteTicket: Hashable, Sendable {
     public var origin: WriteOrigin
     /// The epoch of the schema that the mutation was encoded for.
     public var schemaEpoch: UInt64?
     /// The epoch of the placement that chose this replica.
     public var placementEpoch: UInt64?
-    /// The mutation was made after the start of every truncation up to this stamp (`TruncationTimes`).
+    /// A truncation stamp (`TruncationTimes`). Every truncation up to this stamp had begun before the mutation was
+    /// created.
     public var truncation: Int64?
     /// The creation time of a mutation that was stored before delivery, in microseconds since 1970.
     public var madeAt: Int64?
     /// Whether the coordinator assumed that this node is the only replica, so that no other node gets the mutation.
     public var isSoleReplica = false
-    /// Whether the mutation restores the rows of an earlier write, so that change feeds must not record it.
+    /// Whether the mutation reapplies an earlier write. Change feeds must not record it.
     package var isReapplied: Bool = false
-    /// Whether it is a Paxos decision that another replica has committed already. No client waits for this copy.
+    /// Whether the mutation is a Paxos decision that another replica has already committed. No client waits for this
+    /// write.
     var isCatchUp: Bool = false
 
     static var byteCount: Int { 25 }

@@ -59,7 +59,7 @@ package final class NodeCoordination: Sendable {
         package var stages: WriteStages
         /// The cluster metadata epoch that this node has applied.
         package var applied: AppliedEpoch
-        /// Greater than at any earlier start of this node.
+        /// This node's generation, which is greater than at any earlier start.
         package var generation: Int32
 
         package init(

@@ -7,7 +7,7 @@ import Synchronization
 package final class IntentSweeper: Sendable {
     private struct State {
         var works: [any BackgroundWork] = []
-        /// By shard.
+        /// The number of intents that each shard's last sweep failed to resolve.
         var unresolvedCounts: [Int: Int] = [:]
         var timeouts: PaxosTimeouts = PaxosTimeouts()
     }

@@ -9,8 +9,8 @@ enum IntentFinding: Sendable, Equatable {
     case chosen(PaxosProposal)
     /// Its transaction has committed, and a quorum has recorded it here.
     case recorded
-    /// It is absent and can no longer be chosen. Unless `isCertain`, that need not mean an abort: the partition may
-    /// have had too many decisions since, or its table may have been dropped.
+    /// The intent is absent and can no longer be chosen. Unless `isCertain`, that need not mean an abort: the partition
+    /// may have had too many decisions since, or its table may have been dropped.
     case absent(isCertain: Bool)
     /// It was chosen, and has been overwritten because its transaction has aborted.
     case discarded

@@ -8,7 +8,7 @@ struct OpenIntents {
     struct Entry: Sendable {
         let origin: Ballot
         let record: TransactionRecord
-        /// On the monotonic clock.
+        /// The monotonic time at which the intent was seen.
         let seenNanoseconds: UInt64
     }
 

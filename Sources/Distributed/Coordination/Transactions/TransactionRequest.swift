@@ -43,7 +43,8 @@ package struct PartitionSnapshot: Sendable {
     /// What the last decision has stored as its outcome.
     package let outcome: [UInt8]?
     let participant: TransactionRecord.Participant
-    /// Whether it took more than one ballot, during which the promises of other partitions may have been overtaken.
+    /// Whether this partition needed more than one ballot. Meanwhile, the promises of other partitions may have been
+    /// overtaken.
     let wasContended: Bool
 }
 

@@ -70,7 +70,8 @@ package struct ReadRepair: Sendable, Hashable {
 
 /// Applies rows from other replicas without resurrecting data that was truncated here.
 extension NodeReplica {
-    /// Applies a read repair, unless the table was truncated here after the rows were read.
+    /// Applies a read repair, unless the table was truncated here after the rows were read, which leaves nothing to
+    /// repair.
     ///
     /// - Throws: `ReplicaError`.
     package func repair(_ repair: ReadRepair, _ trace: RequestTrace? = nil) async throws {
@@ -115,7 +116,7 @@ extension NodeReplica {
         do {
             try await work.value()
         } catch {
-            // A later message will report it again, and until then only repairs are affected.
+            // A later message will report the truncation again. Until then, only repairs are affected.
         }
     }
 }

@@ -10,9 +10,9 @@ import Primitives
 ///     rows ─▶ a node that has just handed them over ─▶ applied, and a hint for each owner
 ///     hint ─▶ a former owner ─▶ a hint for each owner
 ///
-/// Data applied before this node learned of a change is included in its streams. A change does not finish until the
-/// hints for the gaining nodes are delivered (`PendingWriteBarrier`). Gaining nodes forward nothing: two of them would send
-/// each other the same hint for as long as the change lasts.
+/// Data applied before this node learned of a change is included in the change's streams. A change does not finish
+/// until the hints for the gaining nodes are delivered (`PendingWriteBarrier`). Gaining nodes forward nothing: two of
+/// them would send each other the same hint for as long as the change lasts.
 ///
 /// There is one per shard, confined to its loop; `Sendable` is unchecked for that reason.
 package final class HandoverWrites: @unchecked Sendable {

@@ -78,7 +78,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         tag: UInt64, trace: RequestTrace? = nil
     ) throws {
         replica.store.loop.mustBeCurrent()
-        // A mutation that no replica would accept must not become a hint, which counts at ANY.
+        // A mutation that no replica would accept must not become a hint: a hint satisfies ANY.
         guard mutation.byteCount <= replica.admission.byteLimit else {
             throw StorageError.tooLarge(byteCount: mutation.byteCount, limit: replica.admission.byteLimit)
         }

@@ -5,7 +5,7 @@ import Primitives
 struct DecodedRow: Equatable, Sendable {
     var marker: RowMarker?
     var deletion: Deletion = .none
-    /// In the order of the row format.
+    /// The cells, sorted as in the row encoding.
     var cells: [DecodedCell] = []
 
     init() {}

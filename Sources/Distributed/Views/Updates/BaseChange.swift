@@ -15,7 +15,7 @@ struct BaseChange: Sendable {
 
     let token: Token
     let partition: [UInt8]
-    /// By clustering key.
+    /// The encoded rows, by clustering key.
     private(set) var rows: [[UInt8]: [UInt8]] = [:]
     /// A partition deletion counts as a range.
     private(set) var ranges: RangeDeletions = RangeDeletions()

@@ -21,7 +21,7 @@ struct ViewBacklog {
     /// What a large deletion counts for while it is being applied to the views.
     static let sweepByteCount: Int = byteLimit / 8
 
-    /// By sequence number.
+    /// The backlog's entries, by sequence number.
     private(set) var entries: [Int64: Entry] = [:]
     private var byteCounts: [Kind: Int] = [:]
     private(set) var nextSequence: Int64 = 0

@@ -5,7 +5,8 @@ import Environment
 import Primitives
 import Storage
 
-/// Sends view mutations to this node's paired view replicas, each from its token's shard. Those that fail get a hint.
+/// Sends view mutations to this node's paired view replicas, each from its token's shard. A replica that fails gets a
+/// hint.
 struct ViewSender: Sendable {
     unowned let node: NodeCoordination
 

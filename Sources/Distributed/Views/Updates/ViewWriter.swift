@@ -20,7 +20,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private typealias OldRows = ([BaseChange.Transition], RowScan?, String?)
 
     let delivery: ViewDelivery
-    /// By the ID of the base table.
+    /// The projections of each base table's views, by the ID of the base table.
     private(set) var projections: [UUID: [ViewProjection]] = [:]
     /// The views whose key has a regular column, by their own ID.
     private var keyedViews: [UUID: ViewProjection] = [:]

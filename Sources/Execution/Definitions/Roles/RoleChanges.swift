@@ -10,8 +10,8 @@ import Synchronization
 ///
 ///     statement ─▶ password hashed ─▶ RoleTransition of the newest metadata ─▶ metadata log ─▶ every node's sessions
 ///
-/// If a change that removes access succeeds without a warning, every node enforces the new rules. A change that adds
-/// access takes effect immediately on the reachable nodes.
+/// If a change that removes access succeeds without a warning, every node already enforces the new rules when the
+/// client gets the response. A change that adds access takes effect immediately on the reachable nodes.
 package final class RoleChanges: RoleStatements {
     private let log: MetadataLog
     private let host: Host

@@ -53,7 +53,7 @@ package struct RoleTransition: Sendable {
         case .revokePermissions(let revoke): try applier.revoke(revoke)
         default: return nil
         }
-        // This follows the permission checks, so that the error reveals no name to unauthorized clients.
+        // Check spellings after permissions, so that the error reveals no name to unauthorized clients.
         try applier.checkSpellings(in: statement)
         return applier.outcome
     }

@@ -78,7 +78,7 @@ extension SchemaChangeApplier {
         let constants: [[UInt8]?] = try values(of: terms, for: function, in: keyspace)
         if let user = function.user { return MaskDefinition(calling: user.definition.signature, arguments: constants) }
         let definition: MaskDefinition = MaskDefinition(kind, arguments: constants)
-        // Call it once now, so that invalid arguments fail this statement instead of later reads.
+        // Call the mask once now, so that invalid arguments fail this statement instead of later reads.
         _ = try MaskingFunctions.function(of: definition, for: type)
             .call([[]], Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil))
         return definition

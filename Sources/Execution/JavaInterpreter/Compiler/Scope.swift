@@ -20,7 +20,7 @@ final class Scope {
         let type: JavaType
         let slot: Int
         var isFinal: Bool = false
-        /// Whether it was declared without a value.
+        /// Whether the variable was declared without a value.
         var isBlank: Bool = false
         var constant: Operand?
         /// For a catch parameter: the checked exceptions that it can hold.

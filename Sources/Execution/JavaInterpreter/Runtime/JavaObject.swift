@@ -32,7 +32,7 @@ class JavaObject {
 final class BoxObject: JavaObject {
     let value: Value
     let primitive: Primitive
-    /// Whether it comes from Java's cache of small values, which makes equal boxes identical.
+    /// Whether the box comes from Java's cache of small values, which makes equal boxes identical.
     let isCached: Bool
 
     init(_ value: Value, _ primitive: Primitive, isCached: Bool) {

@@ -61,7 +61,7 @@ package struct Principal: Sendable {
         message: "You have to be logged in and not anonymous to perform this request")
 }
 
-/// An `Principal` on one shard, with a cache of its recent permission checks.
+/// A `Principal` on one shard, with a cache of its recent permission checks.
 ///
 /// `Sendable` only because it is confined to the shard's event loop.
 package final class Login: @unchecked Sendable {
@@ -69,8 +69,8 @@ package final class Login: @unchecked Sendable {
     private let isUnrestricted: Bool
     private var lastTable: CompiledTable?
     private var lastPermissions: PermissionSet = []
-    /// The identities of hot-path statements that are known to be permitted. `retainedStatements` retains the statements, so that no
-    /// other object can reuse a cached identity.
+    /// The identities of hot-path statements that are known to be permitted. `retainedStatements` keeps the statements
+    /// alive, so that no other object can reuse a cached identity.
     private var permitted = InlineArray<8, ObjectIdentifier?>(repeating: nil)
     private var retainedStatements: [PreparedStatement?] = Array(repeating: nil, count: 8)
 
@@ -156,8 +156,8 @@ extension CompiledTable {
 }
 
 extension SystemKeyspaceNames {
-    /// Returns whether every role may read a table: those that drivers need, and those that check permissions
-    /// themselves.
+    /// Returns whether every role may read a table. That is true of the tables that drivers read when they connect, and
+    /// of the virtual tables that check permissions themselves.
     static func isReadable(_ keyspace: String, _ table: String) -> Bool {
         switch keyspace {
         case schema, virtualSchema: true

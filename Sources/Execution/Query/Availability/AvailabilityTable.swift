@@ -5,7 +5,8 @@ import DataModel
 import Environment
 import Storage
 
-/// `system_views.availability`: the consistency levels with enough replicas for the statement in the partition key.
+/// `system_views.availability`: the consistency levels that currently have enough replicas for the statement in the
+/// partition key.
 ///
 /// The statement is planned with the reader's permissions and never executed.
 enum AvailabilityTable {

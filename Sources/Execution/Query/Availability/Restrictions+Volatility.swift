@@ -56,7 +56,8 @@ extension ClusteringPart {
 }
 
 extension Expression {
-    /// Whether it may read the clock or draw random numbers. The native functions that do so are those without arguments.
+    /// Whether the expression may read the clock or draw random numbers. The native functions that do so are those
+    /// without arguments.
     var isVolatile: Bool {
         switch self {
         case .constant, .marker: false

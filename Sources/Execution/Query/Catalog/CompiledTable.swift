@@ -29,7 +29,7 @@ public final class CompiledColumn: Sendable {
     let textIndexFailure: CQLError?
     /// The compiled regular expressions of its CHECK constraints.
     let patterns: [[UInt8]: CheckPattern]
-    /// Whether it is the only clustering column of a dense table, whose values must not be empty.
+    /// Whether the column is the only clustering column of a dense table, so that its values must not be empty.
     let rejectsEmptyKey: Bool
 
     init(
@@ -66,7 +66,7 @@ public final class CompiledColumn: Sendable {
     package var name: String { definition.name }
     package var type: CQLType { definition.type }
     package var kind: ColumnKind { definition.kind }
-    /// Whether it is a multi-cell column whose cell paths contain decimals.
+    /// Whether the column is multi-cell and its cell paths contain decimals.
     var hasDecimalPaths: Bool {
         isMultiCell && (type.kind == .set || type.kind == .map) && elementForm.hasDecimals
     }
@@ -90,7 +90,7 @@ public final class CompiledTable: Sendable {
     let hasChecks: Bool
     /// Whether rows also store keys as they were written, because the key encoding loses the scale of decimals.
     let keepsWrittenKeys: Bool
-    /// Whether it is a virtual table, whose rows are computed on each read.
+    /// Whether the table is virtual, so that its rows are computed on each read.
     package let isComputed: Bool
     package let replicas: ReplicaCounts
     /// The replication map of its keyspace.

@@ -102,7 +102,7 @@ package final class ChangesPlan: Sendable {
         if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) {
             return .after(position)
         }
-        // A truncated position can consist of digits, which must not be parsed as milliseconds.
+        // A position that was cut short can consist only of digits, which must not be parsed as milliseconds.
         if text.contains("-"), let milliseconds = try? TimestampText.milliseconds(text),
             milliseconds.magnitude < 1 << 50
         {

@@ -26,7 +26,7 @@ struct IndexChoice {
 }
 
 extension SelectPlan {
-    /// An index lacks Paxos proposals that are accepted but not committed. Only a partition read completes them.
+    /// An index lacks Paxos proposals that are accepted but not yet committed. Only a partition read completes them.
     ///
     /// Partitions are searched one at a time, so a text search with a long IN list reads the partitions instead.
     func mayUseIndex(for read: SelectRead) -> Bool {

@@ -82,7 +82,7 @@ package struct QueryResult: Sendable {
         first.isEmpty ? self : QueryResult(kind, warnings: first + warnings)
     }
 
-    /// Whether it has rows whose columns differ from the prepared result metadata.
+    /// Whether the result has rows whose columns differ from the prepared result metadata.
     package var hasOwnMetadata: Bool {
         if case .rows(let rows) = kind { rows.hasOwnMetadata } else { false }
     }

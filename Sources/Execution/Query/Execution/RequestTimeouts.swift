@@ -31,7 +31,7 @@ package struct ExecutionLimits: Sendable {
 
 /// The time at which a request times out.
 package struct Deadline: Sendable {
-    /// On the monotonic clock.
+    /// The deadline on the monotonic clock.
     package let nanoseconds: UInt64
     private let isRequested: Bool
 

@@ -53,8 +53,8 @@ final class ScanAhead: @unchecked Sendable {
         }
     }
 
-    /// Adds all rows of a shard to the page. Returns false if the shard has to be read in order instead. That includes
-    /// failures, which may be beyond the end of the page and otherwise recur.
+    /// Adds all rows of a shard to the page. Returns false if the shard has to be read in order instead, as after a
+    /// failure: it may lie beyond the end of the page, and if not, the read in order fails again.
     func appendRows(_ shard: Int) async throws -> Bool {
         guard let part = try? await parts.removeValue(forKey: shard)?.value(), part.rowCount < read.run.missingRowCount
         else { return false }

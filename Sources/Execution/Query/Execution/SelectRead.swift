@@ -14,7 +14,8 @@ final class SelectRead: @unchecked Sendable {
     private(set) var endsInside = false
     /// Whether the entire result has been read.
     var isComplete = false
-    /// Whether a scan may, and does, read the local replica without pages and digests if its level allows.
+    /// Whether a scan may read the local replica without pages and digests, if its level needs no other replica.
+    /// `scansLocalReplica` is whether it does.
     var mayScanLocalReplica = false
     var scansLocalReplica = false
     private let plan: SelectPlan

@@ -172,7 +172,7 @@ package final class SelectRun: @unchecked Sendable {
     package var isPageFull: Bool { isFull }
 
     func enterPartition(key: UnsafeRawBufferPointer, staticRow: UnsafeRawBufferPointer) throws {
-        // Copy them, because the cursor has already advanced when the partition is left.
+        // Copy the key and static row, because the cursor has already advanced when the partition is left.
         held.hold(key: key, staticRow: staticRow)
         try position.enterPartition(key: held.key, staticRow: held.staticRow, now: now)
         let isResumed: Bool = resumedKey.map { held.hasKey($0) } ?? false

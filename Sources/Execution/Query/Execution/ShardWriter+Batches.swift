@@ -41,8 +41,8 @@ extension ShardWriter {
         return writes + read.flatMap { $0 }
     }
 
-    /// The partitions are not locked until the batch is written. Locks would not stop other coordinators, and batches
-    /// that hold some partitions while waiting for others could deadlock.
+    /// Encodes the mutations after reading, without holding partition locks until the batch is written. Locks would not
+    /// stop other coordinators, and batches that hold some partitions while waiting for others could deadlock.
     private func encodedAfterReading(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {

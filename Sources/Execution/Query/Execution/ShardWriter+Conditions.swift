@@ -79,7 +79,7 @@ extension ShardWriter {
         defer { for change in changes { change.end() } }
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
-                // Contention repeats the evaluation, which must not add up against the work limit.
+                // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
                 work.steps.first?.bindings.work.reset()
                 let found: StoredPartition = try StoredPartition(pages)
                 let decision = try ConditionDecision(work, found, isBatch: isBatch)
@@ -87,8 +87,8 @@ extension ShardWriter {
                     decision.isApplied
                         ? "CAS precondition holds" : "CAS precondition does not match current values")
                 guard decision.isApplied else { return PaxosChoice(mutation: nil, result: decision.rows) }
-                // The timestamp must exceed those of the overwritten data. It goes no higher, so that a wrong clock in
-                // the past does not affect other rows.
+                // The timestamp must exceed those of the overwritten data, so that the write wins. It goes no higher,
+                // so that a clock that was once wrong does not affect other rows.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
                 let time: Int64 = max(dataClock.next(), next, afterRanges)
                 let mutation: [UInt8] = try work.written(

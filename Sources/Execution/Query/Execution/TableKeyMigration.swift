@@ -94,7 +94,7 @@ private final class TableKeyMigration {
                 try await leavePartition()
                 return count
             case .partition:
-                // Copy first: the cursor's bytes are valid only until its next step, and leaving waits for replicas.
+                // Copy first: the cursor's bytes are valid only until its next step, and `leavePartition` suspends.
                 let (nextKey, staticRow): ([UInt8], [UInt8]) = ([UInt8](cursor.key), [UInt8](cursor.staticRow))
                 try await leavePartition()
                 try enterPartition(nextKey, staticRow)

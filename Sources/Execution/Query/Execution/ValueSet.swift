@@ -6,7 +6,8 @@ struct ValueSet {
     private let sorted: [[UInt8]]
     private let exact: Set<[UInt8]>?
 
-    /// - Parameter comparesScales: whether scales must match. As in Cassandra, removing 1.0 from a list leaves 1.00.
+    /// - Parameter comparesScales: whether the scales of decimals must match. As in Cassandra, removing 1.0 from a list
+    ///   leaves 1.00.
     init(_ values: [[UInt8]], _ form: ByteComparableEncoding, comparesScales: Bool = true) {
         self.form = form
         self.exact = comparesScales && form.kind == .decimal ? Set(values) : nil

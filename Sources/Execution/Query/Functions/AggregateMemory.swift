@@ -29,7 +29,7 @@ final class AggregateMemory: Sendable {
     }
 
     static let byteLimit: Int = 2 * SelectRun.maximumByteCount
-    /// The memory that a group may hold without a share, so that large aggregates cannot make small ones fail.
+    /// The memory that a group may hold outside the shared limit, so that large aggregates cannot make small ones fail.
     static let exemptByteCount: Int = 1 << 20
 
     private let usedByteCount: Atomic<Int> = Atomic(0)

@@ -9,7 +9,7 @@ package struct ScalarFunction: Sendable {
     package let name: String
     package let argumentTypes: [CQLType]
     package let returnType: CQLType
-    /// Whether it only copies parts of its arguments, which `WorkMeter` counts as less than a conversion.
+    /// Whether the function only copies parts of its arguments, which `WorkMeter` counts as less than a conversion.
     let isAccessor: Bool
     /// The function without metering.
     let body: Body

@@ -26,7 +26,7 @@ public struct FastRequest {
         self.tag = tag
     }
 
-    /// Whether it uses only features that the hot path supports. Protocol v3 has no unset values.
+    /// Whether the request uses only features that the hot path supports. Protocol v3 has no unset values.
     @inline(__always) var isSupported: Bool {
         parameters.flags.isDisjoint(with: QueryFlags.pagingState.union(.namesForValues).union(.nowInSeconds))
             && version.hasUnsetValues

@@ -29,7 +29,7 @@ public final class FastStatement {
     let writesMarker: Bool
     let isCounter: Bool
     let deleted: FastWrite.Deleted?
-    /// Whether it has no USING TIMESTAMP or TTL, and no values that may need sorting.
+    /// Whether the write has no USING TIMESTAMP or TTL, and no values that may need sorting.
     let isUsualWrite: Bool
     let listPathSource: TimeUUIDSource
 

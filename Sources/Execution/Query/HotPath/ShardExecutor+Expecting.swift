@@ -8,7 +8,7 @@ import Storage
 ///
 /// Hot: runs once per group of requests.
 extension ShardExecutor {
-    /// Prefetches for the next requests while they use the same table. Skips all of them if prefetching would not help.
+    /// Prefetches for the next requests as long as they use the same table. Skips them all if that would not help.
     public func expect(_ ahead: inout RequestLookahead) {
         var tokens = InlineArray<16, Token>(repeating: .minimum)
         guard var execution = ahead.next() else { return }

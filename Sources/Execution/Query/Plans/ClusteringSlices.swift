@@ -74,7 +74,7 @@ extension Restrictions {
         var key: [UInt8] = []
         /// The total size of the values before encoding.
         var valueByteCount = 0
-        /// Nil unless the caller needs them.
+        /// The values before encoding. Nil unless the caller needs them.
         var values: [[UInt8]]?
 
         func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>, _ work: WorkMeter) throws(CQLError)

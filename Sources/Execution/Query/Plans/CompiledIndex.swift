@@ -16,14 +16,14 @@ package final class CompiledIndex: Sendable {
 
     private var type: CQLType { column.type }
     private var isText: Bool { type == .text || type == .ascii }
-    /// Whether it is a vector index, which serves only ANN queries.
+    /// Whether this is a vector index, which serves only ANN queries.
     var isVectorIndex: Bool {
         if case .vector = type { return definition.family == .attached }
         return false
     }
 
-    /// Whether it serves range restrictions without ALLOW FILTERING, which requires the same value order as Cassandra's
-    /// index.
+    /// Whether the index serves range restrictions without ALLOW FILTERING, which requires the same value order as
+    /// Cassandra's index.
     private var servesRanges: Bool {
         switch definition.family {
         case .plain: return false
@@ -60,8 +60,8 @@ package final class CompiledIndex: Sendable {
         }
     }
 
-    /// Returns whether it serves an `inet` range filter in which IPv4 addresses compare in their IPv6 form. Clustering
-    /// columns keep their own order.
+    /// Returns whether the index serves an `inet` range filter in which IPv4 addresses compare in their IPv6 form.
+    /// Clustering columns keep their own order.
     func comparesAsIPv6(_ condition: Filter) -> Bool {
         guard condition.column === column, definition.family == .attached, type == .inet, column.kind != .clustering
         else { return false }

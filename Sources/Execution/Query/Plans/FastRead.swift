@@ -15,7 +15,7 @@ public final class FastRead: Sendable {
     let start: Bound?
     let end: Bound?
     let limit: FastSource?
-    /// Whether it reads single-cell columns of one row by its full primary key, which needs no cursor.
+    /// Whether the statement reads single-cell columns of one row by its full primary key, which needs no cursor.
     let isOneRow: Bool
 
     init?(table: CompiledTable, restrictions: Restrictions, outputs: [CompiledColumn], limit: Expression?) {

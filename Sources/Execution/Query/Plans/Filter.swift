@@ -35,7 +35,7 @@ package struct Filter: Sendable {
 
     var analyzesText: Bool { analysis != nil || check.textCondition != nil }
 
-    /// Whether it is CONTAINS or CONTAINS KEY.
+    /// Whether the filter is CONTAINS or CONTAINS KEY.
     var searchesCollection: Bool {
         switch check {
         case .contains, .containsKey: true

@@ -229,7 +229,7 @@ extension Filter.Check {
         return .compare(.equal, values[0])
     }
 
-    /// Whether it requires a collection to contain a value, a key or an entry.
+    /// Whether the filter requires a collection to contain a value, a key or an entry.
     fileprivate var seeksElement: Bool {
         switch self {
         case .contains, .containsKey, .entry(_, .equal, _, _, _): true

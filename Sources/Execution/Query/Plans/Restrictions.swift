@@ -112,7 +112,7 @@ package struct Restrictions: Sendable {
     /// The number of leading clustering columns that are restricted to exact values.
     package var valuedClusteringCount: Int { clustering.count + (clusteringTuples?.columnCount ?? 0) }
 
-    /// Whether it selects a single partition by key.
+    /// Whether the restrictions select at most one partition, by key.
     package var namesOnePartition: Bool {
         namesPartitions
             && partitionKey.allSatisfy {

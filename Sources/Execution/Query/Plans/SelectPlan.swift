@@ -117,7 +117,7 @@ package final class SelectPlan: Sendable {
     package let wantedColumns: [UInt16]?
     /// The hot-path plan, if the statement reads rows of one partition by bound or constant values.
     package let fast: FastRead?
-    /// Whether every live row is returned in read order, or is only counted, respectively.
+    /// Whether every live row is returned, in read order. `countsEveryRow` is whether every live row is only counted.
     let returnsEveryRow: Bool
     let countsEveryRow: Bool
     /// The variant of this plan with column masks applied, or nil if it returns no masked column.
@@ -211,7 +211,7 @@ package final class SelectPlan: Sendable {
             ? FastRead(table: table, restrictions: restrictions, outputs: plain ?? [], limit: limit) : nil
     }
 
-    /// Whether it is a range scan of the base table, without an index.
+    /// Whether the plan is a range scan of the base table, without an index.
     var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
     var isRanked: Bool { nearest != nil || best != nil }
     var isHybrid: Bool { nearest != nil && best != nil }

@@ -82,7 +82,7 @@ extension ScalarFunction {
 
     var isSorting: Bool { name == ScalarFunction.sortingName }
 
-    /// Whether it compares or hashes its arguments.
+    /// Whether the function compares or hashes its arguments.
     var needsSortedArguments: Bool {
         ["system.token", "system.mask_hash", "system.collection_min", "system.collection_max"].contains(name)
     }

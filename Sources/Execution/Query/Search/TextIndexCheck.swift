@@ -43,7 +43,8 @@ package enum TextIndexCheck {
         }
     }
 
-    /// Replicas analyze a mutation's texts without yielding, so a request may have under four times the limit.
+    /// Checks a text against the index's size limit. Replicas analyze all texts of a mutation without yielding, so the
+    /// texts of one request must also total less than four times the limit.
     static func check(_ text: [UInt8], of column: CompiledColumn, limit: Int, _ work: WorkMeter) throws(CQLError) {
         guard text.count <= limit else {
             throw .invalid(

@@ -115,7 +115,7 @@ public final class PreparedStatement: Sendable {
         self.fastPermissions = fastRead != nil ? .select : fastWrite != nil ? writing : []
     }
 
-    /// Whether it is a write, which returns rows only if it has conditions.
+    /// Whether the statement is a write, which returns rows only if it has conditions.
     package var isModification: Bool {
         switch plan {
         case .modification, .batch: true
@@ -123,7 +123,7 @@ public final class PreparedStatement: Sendable {
         }
     }
 
-    /// Whether it only reads data, and so can be stopped at any point.
+    /// Whether the statement only reads data, and so can be stopped at any point.
     package var isCancellable: Bool {
         switch plan {
         case .select, .changes, .explain: true
@@ -131,7 +131,7 @@ public final class PreparedStatement: Sendable {
         }
     }
 
-    /// Whether it starts a backup job, whose outcome becomes that of the statement.
+    /// Whether the statement starts a backup job, whose outcome becomes that of the statement.
     package var startsJob: Bool {
         if case .backup(let backup) = plan { backup.statement.startsJob } else { false }
     }

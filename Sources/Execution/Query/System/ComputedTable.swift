@@ -37,8 +37,8 @@ struct ComputedRows: ComputedTable {
         let row: [[UInt8]?]
     }
 
-    /// These tables' clustering columns all sort by their bytes. For composite partition keys the partition order does
-    /// not matter, because the reader sorts them.
+    /// Sorts the rows. The clustering columns of these tables all sort by their bytes. For composite partition keys the
+    /// partition order does not matter, because the reader sorts them.
     private func sorted(_ rows: [[[UInt8]?]]) -> [[[UInt8]?]] {
         let keyCount: Int = definition.partitionKey.count
         let clusteringRange: Range<Int> = keyCount..<(keyCount + definition.clustering.count)

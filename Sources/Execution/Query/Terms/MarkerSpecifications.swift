@@ -44,7 +44,7 @@ package struct MarkerSpecifications: Sendable {
 
     package func name(of index: Int) -> String? { names[index] }
 
-    /// Returns the specifications of all markers. Throws if one has not been recorded.
+    /// Returns the specifications of all markers. Throws if one has not been recorded by now.
     package func complete() throws(CQLError) -> [ColumnSpecification] {
         var all: [ColumnSpecification] = []
         for index in names.indices {

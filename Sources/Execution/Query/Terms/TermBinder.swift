@@ -257,7 +257,7 @@ package struct TermBinder {
             name, among: overloads, others: name.name == "token" ? [.token(of: table)] : [], arguments,
             receiver: receiver)
         if chosen.user?.definition.isAggregate == true { throw TermBinder.misplacedAggregate }
-        // Compile it now, because plans need to know if it is volatile. A disabled function fails only when called.
+        // Compile now, because plans need to know if the function is volatile. A disabled one fails only when called.
         _ = try? chosen.user?.program(markers.work)
         try markers.work.add(0)  // too much work is still an error
         return chosen.user?.normalizing ?? chosen

@@ -83,7 +83,7 @@ struct TransactionPartition {
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {
             whole.steps[index] = try bound(step, to: bindings, current)
-            // Ten list paths fit in a microsecond. The last must not pass the timestamp, which the next write exceeds.
+            // Ten list paths fit in a microsecond. The last must not exceed `timestamp`; the next write is later.
             let listPlaces: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPathCount() / 10)
             var own: PartitionWork = PartitionWork(table: table, key: key, steps: [whole.steps[index]])

@@ -117,7 +117,7 @@ final class TransactionValues: @unchecked Sendable {
 }
 
 extension Expression {
-    /// Whether it uses a marker or slot from this index on.
+    /// Whether the expression uses a marker or slot from this index on.
     func usesSlot(from first: Int) -> Bool {
         switch self {
         case .constant: false

@@ -29,8 +29,8 @@ public enum PartitionKey {
 
 /// Bounds over byte-comparable clustering keys, in which every component starts with a byte in 01…FE.
 ///
-/// All ranges are half-open, `[start, end)`, and compared with memcmp. The rows with the clustering prefix `p` are `[p,
-/// p + FF)`. The empty bound sorts before every row, and the single byte FF after every row.
+/// All ranges are half-open, `[start, end)`, and compared with memcmp. The empty bound sorts before every row, and the
+/// single byte FF after every row. The rows with the clustering prefix `p` are `[p, p + FF)`.
 public enum ClusteringBound {
     public static let afterEverything: [UInt8] = [0xFF]
 
