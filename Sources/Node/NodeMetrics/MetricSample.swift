@@ -48,7 +48,7 @@ package enum HistoryMetric: Int, CaseIterable, Sendable {
 package struct MetricSample: Sendable, Equatable {
     /// The start of the interval, since the Unix epoch.
     package var seconds: UInt64
-    /// By metric; nil where nothing was measured.
+    /// The values, indexed by metric; nil where nothing was measured.
     package private(set) var values: [UInt64?] = Array(repeating: nil, count: HistoryMetric.allCases.count)
 
     package init(seconds: UInt64) {

@@ -5,7 +5,7 @@ package import Storage
 /// The storage figures for `/metrics`, gathered with one visit to each shard.
 package struct StorageMetricsSnapshot: Sendable {
     package let statistics: [TableStatistics]
-    // Separate arrays, so that writing one metric family does not touch the memory of the others.
+    // The histograms are in separate arrays, so that writing one metric family does not touch the others' memory.
     let readNanoseconds: [LogHistogram]
     let rangeNanoseconds: [LogHistogram]
     let writeNanoseconds: [LogHistogram]

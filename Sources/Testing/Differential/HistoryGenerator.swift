@@ -27,7 +27,8 @@ struct HistoryGenerator {
 
     var pools: ValuePools
     private(set) var table: ModelTable = ModelTable(columns: [])
-    /// If true, clients supply timestamps, out of order and with ties. If not, writes may be conditional.
+    /// If true, clients supply timestamps, out of order and with ties. If false, the server assigns them, and writes
+    /// may be conditional.
     let givesTimestamps: Bool
     let hasCounters: Bool
     /// One in this many writes has a TTL.

@@ -23,7 +23,7 @@ struct ModelCell {
 struct ModelRow {
     /// The row marker written by INSERT, which lets a row exist without any value.
     var marker: ModelCell?
-    /// By column name and element. A single-cell column uses the element nil.
+    /// The cells, by column name and element. A single-cell column uses the element nil.
     var cells: [String: [ModelValue?: ModelCell]] = [:]
     /// The timestamps up to which whole collections are deleted.
     var collectionDeletions: [String: Int64] = [:]

@@ -118,7 +118,7 @@ package struct ModelWrite: Sendable {
     package var changes: [(column: ModelColumn, change: ModelChange)] = []
     /// Nil lets the server choose.
     package var timestamp: Int64?
-    /// In periods of `ReferenceModel.periodSeconds`; 0 for no TTL, and nil for the table's default.
+    /// The TTL in periods of `ReferenceModel.periodSeconds`; 0 for none, and nil for the table's default.
     package var lifetime: Int?
     package var condition: Condition?
 
@@ -131,7 +131,7 @@ package struct ModelWrite: Sendable {
 package enum ModelSelector: Sendable {
     case column(ModelColumn)
     case writeTime(ModelColumn)
-    /// In periods, rounded up.
+    /// The column's TTL in periods, rounded up.
     case timeToLive(ModelColumn)
     case element(ModelColumn, key: ModelValue)
     /// With a nil column, `count(*)`.

@@ -110,7 +110,7 @@ package struct ClusterPlan: Report {
         throw ClusterFailure("There is no node \(number); the cluster has the nodes \(numbers).")
     }
 
-    /// In order of first appearance.
+    /// The datacenters and their sizes, in order of first appearance.
     package var datacenters: [DatacenterSize] {
         var sizes: [DatacenterSize] = []
         for node in nodes {

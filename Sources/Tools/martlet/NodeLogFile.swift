@@ -14,7 +14,7 @@ enum NodeLogFile {
             do {
                 try SmallFiles.append(Array(line.utf8), to: path)
             } catch {
-                // The file is opened for every line to allow rotation. If that fails, fall back to standard error.
+                // The file is opened for every line to allow rotation. On failure, standard error gets the line.
                 _ = Terminal.write(line, to: .error)
             }
         }

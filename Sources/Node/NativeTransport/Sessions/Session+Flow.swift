@@ -129,7 +129,7 @@ extension Session {
         timers.idle = connection?.loop.schedule(after: duration) { [self] in
             guard !isClosed else { return }
             let silent: Duration = timers.idleDuration(at: executor.host.time.monotonicNanoseconds)
-            // A client that waits for a response is never idle, unless responses are stalled because it does not read.
+            // A client awaiting a response is not idle, however long it waits, unless it has stopped reading responses.
             if inFlight.count > 0, !outgoing.hasRequests { return waitForIdleness(limits.idleTimeout) }
             if silent < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - silent) }
             sessions.log.debug("Closing an idle connection")

@@ -154,7 +154,7 @@ extension Session: DurabilityWaiter, FastObserver {
         return outcome
     }
 
-    /// Responds with an error. For an invalid QUERY it returns false instead, so that the parser reports the error.
+    /// Responds with an error. For an invalid QUERY it does nothing and returns false, so that the parser reports it.
     @inline(never)
     func refuse(_ tag: RequestTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
         if tag.isText, case .invalid = failure { return false }

@@ -85,7 +85,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         load.leave(address.host)
     }
 
-    /// In order of connection.
+    /// All sessions, in the order in which they connected.
     var all: [Session] { sessions.keys.sorted().compactMap { sessions[$0] } }
 
     /// The options of the SUPPORTED response.

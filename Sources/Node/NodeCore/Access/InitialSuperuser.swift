@@ -77,7 +77,7 @@ struct InitialSuperuser {
         }
     }
 
-    /// With certificate authentication only, a superuser without a bound identity could never log in.
+    /// If clients authenticate only by certificate, a superuser without a bound identity could never log in.
     private func checkIdentity() throws(ConfigurationError) {
         guard reset == nil, configuration[.initialIdentity].isEmpty,
             try configuration.access().methods == [.certificate]

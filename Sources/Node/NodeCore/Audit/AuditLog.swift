@@ -112,7 +112,7 @@ package final class AuditLog: Sendable {
         writeWithoutWaiting(entry)
     }
 
-    /// Records a change requested through the admin port. Call it first, because the change may disable auditing.
+    /// Records a change requested through the admin port. Call it before making the change, which may disable auditing.
     package func noteChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         let parameters: String = BackupParameter.redactedQuery(of: request).map { "\($0.name)=\($0.value)" }.joined(
             separator: "&")

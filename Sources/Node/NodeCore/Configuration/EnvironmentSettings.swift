@@ -79,7 +79,7 @@ package struct EnvironmentSettings: Sendable {
         ("CASSANDRA_DC", ["data_center"]), ("CASSANDRA_RACK", ["rack"]),
         ("CASSANDRA_NUM_TOKENS", ["num_tokens"]), ("CASSANDRA_LISTEN_ADDRESS", ["listen_address"]),
         ("CASSANDRA_RPC_ADDRESS", ["rpc_address"]),
-        // In that image the internode address is also the client address, unless the latter is set separately.
+        // In Cassandra's image, the internode address is also the client address, unless that is set separately.
         ("CASSANDRA_BROADCAST_ADDRESS", ["broadcast_address", "broadcast_rpc_address"]),
         ("CASSANDRA_BROADCAST_RPC_ADDRESS", ["broadcast_rpc_address"]),
     ]

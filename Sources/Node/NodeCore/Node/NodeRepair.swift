@@ -34,7 +34,7 @@ package final class NodeRepair: Sendable {
         var retained: RetainedRanges
         var topology: Topology
         var tables: [RepairTable]
-        /// By keyspace.
+        /// The replica ranges of each keyspace.
         var ranges: [String: ReplicaRanges]
         var scopes: [String: WatermarkScope]
     }
@@ -62,7 +62,7 @@ package final class NodeRepair: Sendable {
     }
 
     /// Called if the previous run may have ended with unwritten hints. Their ranges are unknown, so all ranges are
-    /// marked for priority verification.
+    /// verified ahead of other repairs that are due.
     func hintsWereLost() {
         missed.noteEverything()
         missed.spread(over: present?.tables.map(\.id) ?? [])

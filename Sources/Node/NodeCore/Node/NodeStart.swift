@@ -95,7 +95,7 @@ struct NodeStart {
                 changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
-        // Before gossip, so that no peer sees this node as up without also seeing that it is incomplete.
+        // Create the healer before gossip, so that no peer sees this node as up without seeing that it is incomplete.
         let mender: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
         await beginGossip(data, place, watch)
         let clocks = try await watchClocks(local, place, data.condition)

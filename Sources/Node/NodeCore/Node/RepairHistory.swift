@@ -7,8 +7,8 @@ import Primitives
 import Query
 import Synchronization
 
-/// Records a repair started by an operator. `system_distributed.parent_repair_history` gets one row for the repair, and
-/// `repair_history` one for each of its ranges.
+/// Records a repair started by an operator, for the whole cluster to see. `system_distributed.parent_repair_history`
+/// gets one row for the repair, and `repair_history` one for each of its ranges.
 ///
 /// The history is only informational. A repair neither fails nor waits long if it cannot be written.
 package final class RepairHistory: Sendable {

@@ -36,7 +36,7 @@ package final class StatementService: @unchecked Sendable {
     private let log: Logger
     /// Nil while auditing is disabled.
     package internal(set) var audit: AuditLog?
-    /// Nil until the node starts recording slow requests.
+    /// The slow request log; nil until the node starts recording slow requests.
     package private(set) var slowRequests: SlowRequests?
     /// The slow request threshold.
     package private(set) var slowNanoseconds: UInt64 = .max

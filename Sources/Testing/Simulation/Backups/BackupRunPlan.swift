@@ -16,7 +16,7 @@ struct BackupRunPlan {
     /// When the rows are truncated, if they are.
     let truncationMilliseconds: Int?
 
-    /// The interval between copies of the bucket. Backups are retained longer than this, so each is in some copy.
+    /// The interval between copies of the bucket. A completed backup is kept at least this long, so each is in a copy.
     static let copySeconds: Int = 8
 
     init(_ generator: inout SeededGenerator, _ options: RunOptions) {

@@ -22,7 +22,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
 
     private static let partitionCount: Int = 12
     private static let cursorLimit: Int = 10
-    /// Lower than the number of clients, so that writes continue while reads hang.
+    /// The limit on concurrent feed reads. It is below the number of clients, so that writes continue while reads hang.
     private static let readingLimit: Int = 2
     private static let tables: [FeedTable] = [.rows, .rows, .images, .brief]
 

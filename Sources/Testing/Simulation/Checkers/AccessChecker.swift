@@ -9,7 +9,7 @@ package struct AccessChecker: Sendable {
 
     /// How long a change may take to propagate between nodes when there are no faults.
     private static let propagationNanoseconds: UInt64 = 5_000_000_000
-    /// How long the cluster must be free of faults before a change for all nodes to know it when it is confirmed.
+    /// All nodes must know a change once it is confirmed, provided there was no fault for this long before it.
     private static let calmNanoseconds: UInt64 = 3_000_000_000
 
     /// In the order in which they were sent.

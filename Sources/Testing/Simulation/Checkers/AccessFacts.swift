@@ -23,7 +23,7 @@ package struct AccessPermission: Hashable, Sendable {
 package struct AccessStatement: Sendable, CustomStringConvertible {
     package let text: String
     package let effects: [AccessFact: Int]
-    /// Whether it revokes access. If so, the response names the nodes that have not applied it yet.
+    /// Whether the statement revokes access. If so, the response names the nodes that have not applied it yet.
     package let isRestricting: Bool
 
     package init(_ text: String, _ effects: [AccessFact: Int], isRestricting: Bool) {

@@ -1,6 +1,6 @@
 /// Client operations on a row whose value may expire. Every version has a unique, client-supplied timestamp.
 package enum ExpiringAction: Sendable, Equatable, CustomStringConvertible {
-    /// - expires: the possible expiration seconds by the coordinator's clock, or nil without a TTL.
+    /// - expires: the range of seconds, by the coordinator's clock, in which the value expires; nil without a TTL.
     case write(value: Int64, timestamp: Int64, expires: ClosedRange<Int64>?)
     case delete(timestamp: Int64)
     /// - now: the seconds that the coordinator's clock may have shown.

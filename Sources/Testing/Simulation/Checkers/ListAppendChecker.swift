@@ -16,7 +16,7 @@ package struct ListAppendChecker: Sendable {
         package let number: Int
         package let began: Moment
         package let appends: [Int]
-        /// The lists that it read, by key, without its own appends.
+        /// The lists that the transaction read, by key, as they were before its own appends.
         package var reads: [Int: [Int]] = [:]
         package var outcome: Outcome = .unknown
 

@@ -5,7 +5,7 @@ package enum RateLimitChecker {
     package struct Request: Sendable {
         /// A write stores a row with this number.
         package let number: Int
-        /// In nanoseconds.
+        /// The interval from sending the request to its response, in nanoseconds.
         package let span: ClosedRange<UInt64>
         package let isRefused: Bool
 

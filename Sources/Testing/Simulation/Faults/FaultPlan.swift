@@ -77,8 +77,8 @@ package struct FaultPlan: Sendable, Equatable {
         return FaultPlan(events)
     }
 
-    /// Returns the plan plus one corruption of one node's files. With only one, every quorum write survives on another
-    /// node, and either a file or its backup copy stays intact.
+    /// Returns the plan plus one corruption of one node's files. Because it hits only one node, once, every quorum
+    /// write survives on another node, and either a file or its backup copy stays intact.
     package func addingCorruption(
         _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
     ) -> FaultPlan {

@@ -12,7 +12,7 @@ package struct WallClockRecord: Sendable {
         var ahead: Int64 { microseconds - SimulatedTime.startMicroseconds - Int64(nanoseconds / 1_000) }
     }
 
-    /// Ascending. Each change has two readings, one before and one after it.
+    /// The readings in time order. Each change has two, one before and one after it.
     private var readings: [Reading] = []
 
     package init() {}

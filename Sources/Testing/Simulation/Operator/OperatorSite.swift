@@ -37,7 +37,7 @@ final class OperatorSite: @unchecked Sendable {
 
     /// With fewer nodes, losing one loses the majority of the metadata voters.
     static let minimumNodeCount = 3
-    /// Longer than the delay before nodes run their automatic cleanup.
+    /// A wait that is longer than the delay before nodes run their automatic cleanup.
     static let cleanupMilliseconds = 65_000
 
     init(

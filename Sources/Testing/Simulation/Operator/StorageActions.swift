@@ -76,7 +76,7 @@ struct StorageActions {
         }
     }
 
-    /// Kills nodes, lets `damage` modify their disks, and returns when they count toward ALL again.
+    /// Kills nodes, lets the closure modify their disks, and returns when they count toward ALL again.
     private func lose(on nodes: [Int], _ damage: (Int) -> Void) async throws {
         try await site.whileDown(nodes) {
             for node in nodes { damage(node) }

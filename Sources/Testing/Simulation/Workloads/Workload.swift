@@ -4,7 +4,7 @@ package import Primitives
 package enum WorkloadKind: String, Sendable, CaseIterable {
     case rows, registers, counters, schema, statics, batches, expiry, scans, truncation, columns, times, access, queues,
         indexes, cancels, metrics
-    /// These run only on request.
+    /// The following kinds run only on request.
     case changes, transactions, search
 
     /// Kinds that are added to a few runs and never displace the others.

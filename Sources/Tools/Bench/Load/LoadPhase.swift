@@ -16,7 +16,7 @@ struct LoadPhase: Sendable {
     private static let drainTimeout: Duration = .seconds(10)
     /// How often to check whether the load has finished.
     private static let pollInterval: Duration = .milliseconds(20)
-    /// A node that is silent this long is unlikely to return soon. Earlier measurements are kept.
+    /// A node that is silent this long is unlikely to return soon. What was measured until then is kept.
     private static let silenceLimit: UInt64 = 20_000_000_000
     /// The benchmark aborts if this many requests fail before any succeeds.
     private static let abortErrorCount = 1_000

@@ -25,7 +25,7 @@ struct LoadSchema: Sendable {
         if plan.workload == .query { return try await QueryWorkload(plan, control).workload() }
         let workload = try WorkloadPlan(standard: plan)
         try await checkOwnership(workload)
-        // If the table exists, skip the schema change, which would require a majority of nodes.
+        // Skip the schema change if the table exists: a schema change needs a majority of nodes to be up.
         if let text = workload.preloadOperation?.statements.first?.text, (try? await control.prepare(text)) != nil {
             return workload
         }
@@ -153,7 +153,7 @@ struct LoadSchema: Sendable {
         guard profile.standardTable != nil, plan.generator != .martlet, plan.validatesReads, !plan.truncates,
             plan.operations.contains(where: { $0.name.hasSuffix("read") })
         else { return }
-        // A scan can fail where single reads succeed. Those report missing rows themselves.
+        // Ignore a failed scan: single-partition reads may still succeed, and they report missing rows.
         guard let rows = try? await control.query("SELECT key FROM \(profile.table) LIMIT 1000").rows, !rows.isEmpty,
             !rows.contains(where: { StressKey.matches($0.bytes(at: 0) ?? []) })
         else { return }

@@ -3,7 +3,7 @@ import LoadGeneration
 /// Tracks which server shards each client thread has a connection to.
 struct ShardCoverage {
     private let threadCount: Int
-    /// By node; 0 for a node that does not advertise shards.
+    /// The shard count of each node; 0 for a node that does not advertise shards.
     private var shardCounts: [Int: Int] = [:]
     /// The connected (thread, node, shard) triples.
     private var connectedShards: Set<[Int]> = []

@@ -33,7 +33,7 @@ package final class LoadLane: ResponseHandler, @unchecked Sendable {
     package private(set) var isBroken = false
     /// Set until the connection is closed deliberately. Not weak, which would slow down every use of the worker.
     package var worker: LoadWorker?
-    /// Nil until the node has reported it, or if it was not requested.
+    /// The connection's shard; nil until the node has reported it, or if it was not requested.
     package private(set) var shard: ConnectionShard?
     private let wantsShard: Bool
     private var optionsStream: Int16?

@@ -39,7 +39,7 @@ package struct VerificationCounts: Sendable, Equatable {
 package final class RowChecker: @unchecked Sendable {
     private let columns: Int
     private let turn: (index: Int, count: Int)
-    /// Indexed by row and column; 0 if no write was acknowledged.
+    /// The last acknowledged version, indexed by row and column; 0 if no write was acknowledged.
     private var confirmed: [Int64]
     private var lastVersion: Int64 = 0
     private let valueByteCount: Int

@@ -26,7 +26,7 @@ enum SwitchCommands {
 
     private static func running(_ json: JSONValue) -> String { json["running"].isTrue ? "running" : "not running" }
 
-    /// For rolling restart scripts.
+    /// The `maystop` command, for rolling restart scripts.
     private static let stopping = NodetoolCommand(
         "maystop", "Check whether this node can be stopped without losing QUORUM",
         options: [.init(["--wait"], value: "SECONDS", "Wait up to this long for it to become safe.")]

@@ -9,7 +9,7 @@ package struct NodetoolCommand: Sendable, Equatable {
         /// The value's placeholder in the help; nil for a flag.
         package let value: String?
         package let help: String
-        /// Whether it is accepted only for compatibility with Cassandra. `meaning` then says why it has no effect.
+        /// Whether the option is accepted only for compatibility with Cassandra. `help` then says why it has no effect.
         let isIgnored: Bool
 
         init(_ names: [String], value: String? = nil, _ meaning: String, isNeedless: Bool = false) {

@@ -106,7 +106,6 @@ struct RingSorting {
     private let key: Key
     private let isDescending: Bool
 
-    /// By address.
     static let byAddress = RingSorting(.ip, isDescending: false)
 
     private init(_ key: Key, isDescending: Bool) {

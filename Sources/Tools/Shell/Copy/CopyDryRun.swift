@@ -20,7 +20,7 @@ private struct CopyCheck {
     var failureCount: Int { fault == nil ? counts.parseErrors : .max }
 }
 
-/// COPY FROM with DRYRUN: detects the options that a file needs and parses every row. It writes nothing.
+/// COPY FROM with DRYRUN: detects the options that a file needs and parses every row. It writes no row and no file.
 struct CopyDryRun {
     let client: CQLSession
     let table: CopyTable

@@ -2,7 +2,7 @@ import CQL
 
 /// One option of a COPY, as a statement spells it.
 struct CopySetting: Equatable, Sendable {
-    /// In lower case.
+    /// The option's name, in lowercase.
     let name: String
     let value: String
 

@@ -40,7 +40,7 @@ struct CopyColumn: Comparable, Sendable {
 struct CopyTable: Sendable {
     let keyspace: String
     let name: String
-    /// In file order.
+    /// The columns, in the order of the file's fields.
     var columns: [CopyColumn]
     /// The names of the partition key columns, in key order.
     let partitionKey: [String]

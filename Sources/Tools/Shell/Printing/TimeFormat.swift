@@ -74,7 +74,8 @@ package struct TimeFormat: Equatable, Sendable {
     /// Parses the output of `text(milliseconds:)`. Returns nil if the format differs or a field is out of range.
     package func milliseconds(_ text: String) -> Int64? { reading(text)?.milliseconds }
 
-    /// Also returns whether `%Y` matched only one or two digits, which gives a year of the first century.
+    /// Parses a time. Also returns whether `%Y` matched only one or two digits, which gives a year of the first
+    /// century.
     func reading(_ text: String) -> (milliseconds: Int64, hasShortYear: Bool)? {
         var fields = Fields()
         var rest = Substring(text)

@@ -10,14 +10,15 @@ package struct ValueFormatter: Sendable {
     package var isColored: Bool
     package var floatPrecision = 5
     package var doublePrecision = 12
-    /// Whether the precision may change a value. If not, a number that needs more digits gets them.
+    /// Whether floats are rounded to `floatPrecision`. If false, more digits are printed when needed to preserve the
+    /// value.
     package var roundsFloats: Bool = true
     package var roundsDoubles: Bool = true
     package var trueText = "True"
     package var falseText = "False"
     /// The format of timestamps; nil for ISO 8601 with six fractional digits.
     package var timeFormat: TimeFormat?
-    /// Whether the output must be parsable again: no character is escaped, and dates in collections are quoted.
+    /// Whether the output must round-trip, as for COPY. Nothing is escaped, and nested dates and times are quoted.
     package var isExact = false
 
     package init(isColored: Bool) {

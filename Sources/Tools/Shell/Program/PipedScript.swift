@@ -15,7 +15,7 @@ package enum PipedScript {
                     }
                 }
             }
-            // Finish and report the pending statements before blocking on more input.
+            // Unless more input arrives shortly, finish and report the pending statements before blocking on it.
             if !lines.hasMoreSoon { await session.finishStatements() }
         }
         await session.finishStatements()

@@ -3,7 +3,7 @@ import Driver
 
 /// The tables with a `transactional_mode`. They ignore client timestamps, so writes apply in execution order.
 struct SerialTables: Sendable {
-    /// For each table name, the keyspaces; nil if the schema could not be read.
+    /// The keyspaces that have such a table, by table name; nil if the schema could not be read.
     private let keyspaces: [String: Set<String>]?
 
     static let unknown: SerialTables = SerialTables(keyspaces: nil)

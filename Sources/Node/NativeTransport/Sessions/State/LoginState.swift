@@ -38,7 +38,7 @@ struct LoginState {
 
     private(set) var stage: Stage = .awaitingStartup
     private(set) var startup = StartupRequest(options: [:])
-    /// Nil before login, and if authentication is disabled.
+    /// The current login; nil before the client has logged in, or if authentication is disabled.
     private(set) var login: Login?
     private(set) var credential: Credential = .password
     /// Whether the role may no longer log in. Requests that are still queued are rejected.
