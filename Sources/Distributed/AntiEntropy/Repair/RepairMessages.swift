@@ -253,7 +253,7 @@ package struct RepairMark: Hashable, Sendable {
     package var cutSeconds: Int64
     /// The replicas that were in sync at that time.
     package var owners: [NodeID]
-    /// Whether all of them have confirmed that they are exactly the range's owners and that no change is pending.
+    /// Whether all `owners` have confirmed that they are exactly the range's owners and that no change is pending.
     package var isFinal: Bool
     /// The session of the repair's `CutRequest`.
     var session: UInt64?

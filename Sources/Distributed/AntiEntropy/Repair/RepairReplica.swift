@@ -213,7 +213,7 @@ package final class RepairReplica: Sendable {
             answer.wrongCount += part.wrongCount
             answer.readByteCount += part.readByteCount
             doneCount = min(doneCount, start + part.hashes.count)
-            // The result must have no gaps, and the leaves of later shards follow the missing ones.
+            // Stop at a partial result: the leaves of later shards would leave a gap in the response.
             if part.hashes.count < wanted.count { break }
         }
         answer.hashes.removeLast(all.count - doneCount)
@@ -353,7 +353,7 @@ package final class RepairReplica: Sendable {
         let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
         watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
         watermarks.noteCut(place.table, place.tokens, atSeconds: mark.cutSeconds)
-        // Self-healing of other replicas needs the watermark that this one purges by. Otherwise saving can wait.
+        // Other replicas need the watermark that this one purges by for self-healing. Any other can be saved later.
         if former < purgedBefore(place.table) { try await watermarks.save() }
         missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed

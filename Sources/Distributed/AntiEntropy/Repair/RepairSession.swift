@@ -337,8 +337,8 @@ package final class RepairSession {
 
     /// Sends the new watermark to all replicas. A replica that misses it just keeps tombstones longer.
     ///
-    /// - Returns: false if a replica cannot vouch, or knows of other owners. Those may have streamed from a replica
-    ///   before it was repaired, so no watermark is set.
+    /// - Returns: false if a replica cannot vouch, or knows of other owners. Those owners may have streamed from a
+    ///   replica before it was repaired, so no watermark is set.
     private func mark(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> Bool {
         var mark = RepairMark(
             place: RepairScope(table: target.table.id, tokens: tokens),

@@ -14,7 +14,8 @@ package final class RepairWatermarks: Sendable {
     /// The tables whose tombstones are kept for now, regardless of their watermarks.
     package let holds: PurgeHolds
     private let known: TokenTimeRecord
-    /// When the replicas were last compared. The watermark no longer implies that after the propagation delay changes.
+    /// When the replicas were last compared. It cannot be derived from a watermark once the table's propagation delay
+    /// has changed.
     private let cuts: TokenTimeRecord
     private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
     /// The watermarks that repairs have recorded since startup. Unlike `known`, they are never voided.

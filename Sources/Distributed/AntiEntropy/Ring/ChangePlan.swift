@@ -190,10 +190,10 @@ package struct ChangePlan: Sendable {
     ) -> (sources: [NodeID], missing: [NodeID]) {
         var assigned: [NodeID] = []
         if change.kind == .replication {
-            // Each departing replica is streamed by a remaining one, for the writes that only it has.
+            // A remaining replica streams from each departing one, which may be alone in having some writes.
             assigned = move.losers.indices.filter { move.after[$0 % move.after.count] == receiver }
                 .map { move.losers[$0] }
-            // Its datacenter's other replicas stand in for one that is down, for writes at LOCAL_QUORUM.
+            // For writes at LOCAL_QUORUM, a replica that is down is covered by the others in its datacenter.
             for node in assigned where !isAlive(node) && !group.isExpendable {
                 guard let datacenter = topology.member(node)?.datacenter, !lost.contains(node),
                     topology.targetStrategy(of: change)?.factor(in: datacenter) == 0

@@ -21,7 +21,7 @@ package actor IncomingRangeStreams {
         var discarded: [String: TokenRanges] = [:]
         /// The members that were down, in this node's view, at some time while it chose sources.
         var bypassed: Set<NodeID> = []
-        /// Those of them that have been reported to the driver.
+        /// The `bypassed` members that have been reported to the driver.
         var reported: Set<NodeID> = []
     }
 
@@ -155,9 +155,10 @@ package actor IncomingRangeStreams {
     /// Returns the incomplete ranges that must be healed before the handover, by keyspace.
     ///
     /// In ranges where this node stays a replica while others leave, it counts as its own source, and the leaving
-    /// replicas may be the only ones that it can heal from. They remain replicas until the handover. In ranges that it
-    /// gave away unstreamed and now regains, it would later heal from a replica that never had the rows. In ranges
-    /// where it becomes the sole replica, it would have no peer to heal from.
+    /// replicas may be the only ones that it can heal from. They remain replicas until the handover, so healing can
+    /// finish before then. In ranges that it gave away unstreamed and now regains, it would later heal from a replica
+    /// that never had the rows. In ranges where it becomes the sole replica, it would have no peer to heal from after
+    /// the handover.
     private func unhealedRanges(_ plan: ChangePlan, needed: [TokenRanges], _ retained: RetainedRanges) -> [String:
         TokenRanges]
     {

@@ -6,8 +6,8 @@ import Primitives
 ///
 ///     all live nodes: settle (apply the step, finish older requests) ─▶ seal (reject older requests) ─▶ enough?
 ///
-/// Nodes that are down or unreachable are fenced: enough of every range's replicas, before and after the change, reject
-/// requests that were routed by an older placement.
+/// Nodes that are down or unreachable are fenced when they come back: enough of every range's replicas, before and
+/// after the change, reject requests that were routed by an older placement.
 package final class RingBarrier: Sendable {
     private let host: Host
     private let local: NodeID

@@ -121,9 +121,9 @@ extension RingOperations {
         }
     }
 
-    /// Whether the live nodes confirm that their writes from before the last step have reached the receivers. Also true
-    /// after a timeout, because an operator may have paused hints. A later write that misses the receivers is found by
-    /// the next read, because the former replicas are read too.
+    /// Whether the live nodes confirm that the receivers have all writes made before every node routed its reads by the
+    /// last step. Also true after a timeout, because an operator may have paused hints. A later write that misses the
+    /// receivers is found by any read of it, because the former replicas are read too.
     private func haveArrived(_ change: RingChange, in metadata: ClusterMetadata) async throws -> Bool {
         if change.isWithoutData { return true }
         let members: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)

@@ -255,8 +255,8 @@ struct RebuildPlan: Sendable {
         }
     }
 
-    /// Returns the live replicas that intersect every quorum. Unless a datacenter is named, the remote ones alone must
-    /// be sufficient, because the local datacenter may be as empty as this node.
+    /// Returns replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, the remote
+    /// ones alone must be sufficient, because the local datacenter may be as empty as this node.
     ///
     /// - Parameter needsAll: whether to use every live replica, restricted to the datacenter if one is named.
     private static func sources(

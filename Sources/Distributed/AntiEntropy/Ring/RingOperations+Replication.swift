@@ -11,7 +11,7 @@ extension RingOperations {
         package let change: RingChange
         /// Whether the change has yet to begin.
         package let isQueued: Bool
-        /// Known only on the node that drives the change.
+        /// The progress of the change; known only on the node that drives it.
         package let progress: Progress?
         /// What the change is waiting for, or empty.
         package let waitReason: String

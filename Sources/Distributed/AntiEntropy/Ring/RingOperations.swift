@@ -68,7 +68,7 @@ package actor RingOperations {
         package var pendingWritesTimeout: Duration = .seconds(30)
         /// The timeout of a metadata change.
         package var changeTimeout: Duration = .seconds(10)
-        /// How long a command waits for the live nodes to take part.
+        /// How long a command waits for the live nodes to take part before it fails.
         package var beginTimeout: Duration = .seconds(60)
         /// The delay between the last change and the removal of unowned data. It is longer than any read takes.
         package var cleanupDelay: Duration = .seconds(30)

@@ -7,7 +7,7 @@ package struct FeedPosition: Hashable, Sendable {
     /// The last event that was read among the changes of one time.
     package struct Event: Hashable, Sendable {
         package let id: UUID
-        /// Its index among the events of its change.
+        /// The event's index among the events of its change.
         package let index: UInt32
     }
 
@@ -28,7 +28,8 @@ package struct FeedPosition: Hashable, Sendable {
     package internal(set) var event: Event?
     package internal(set) var history: ChangeRecord.History
     package internal(set) var tokens: ClosedRange<Token>
-    /// Set once only one datacenter's replicas were read. Others may have earlier changes that this one lacks.
+    /// Set once a read has used only one datacenter's replicas. Other datacenters may have changes before this position
+    /// that the reader has not seen.
     package internal(set) var datacenter: String?
     /// Set until the table's rows have been read.
     package internal(set) var snapshot: Snapshot?

@@ -266,7 +266,8 @@ package struct FeedReader {
         return position
     }
 
-    /// Returns the last truncation before a position. Stamps use another clock, so the next change decides.
+    /// Returns the last truncation before a position. Truncation stamps use a different clock and only suggest the
+    /// order, so the history of the next change decides.
     private mutating func lastTruncation(before position: FeedPosition, _ status: FeedStatus) async throws -> Int64 {
         let assumed: Int64 = position.history.truncation
         guard assumed > 0, assumed == status.truncation, isTruncationKnownToAll else { return assumed }

@@ -28,7 +28,7 @@ package final class ChangeCapture: @unchecked Sendable {
     let replays: ChangeReplays
     private unowned let replica: ReplicaShard
     private let publish: Publisher
-    /// By the ID of the base table.
+    /// The change feeds, by the ID of the base table.
     private var feeds: [UUID: Feed] = [:]
     /// Keyed by base table ID. Changes up to `time` are ordered before any truncation later than `stamp`.
     private var truncationBounds: [UUID: (time: Int64, stamp: Int64)] = [:]
@@ -182,7 +182,8 @@ package final class ChangeCapture: @unchecked Sendable {
         return try stamper.restamp(prepared)
     }
 
-    /// Adds the before image, with only the leader's counts, to a counter update whose leader missed the feed.
+    /// Adds the before image to a counter update whose leader did not know of the feed. The update has only that
+    /// leader's counts.
     private func withCounterImage(_ change: [UInt8], of table: TableStore) async throws(StorageError) -> [UInt8] {
         guard table.definition.isCounter, try ChangeStamper.layout(of: change.span.bytes).stamp == nil else {
             return change

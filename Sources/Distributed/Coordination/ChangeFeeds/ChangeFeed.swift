@@ -19,7 +19,7 @@ package struct ChangeFeed: Hashable, Sendable {
     }
 
     package let baseID: UUID
-    /// In microseconds since 1970.
+    /// The creation time, in microseconds since 1970.
     package let createdAt: Int64
     /// When a ring change last lost changes; 0 if none has.
     package private(set) var lostAt: Int64 = 0

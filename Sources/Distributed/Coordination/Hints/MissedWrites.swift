@@ -97,7 +97,7 @@ package final class MissedWrites: Sendable {
 
     /// Clears the marks older than `cutAtSeconds`, the time as of which a repair made all replicas equal.
     package func clear(_ table: UUID, _ tokens: ClosedRange<Token>, cutAtSeconds: Int64) {
-        // Marks are dated ahead of their writes, so writes from the last seconds before that time are repaired again.
+        // Marks are dated ahead of their writes, so writes from the last seconds before the cut are repaired again.
         marks.change(table) { known in
             known.change(tokens) { $0 < cutAtSeconds ? TokenTimeMap.never : $0 }
         }

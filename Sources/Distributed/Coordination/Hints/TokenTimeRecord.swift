@@ -4,7 +4,7 @@ package import Environment
 package import Primitives
 import Synchronization
 
-/// Persists a `TokenTimeMap` map for each of several tables in one durable record.
+/// Persists a `TokenTimeMap` for each of several tables in one durable record.
 ///
 /// It can be read and changed on any loop. Changes become durable later, when the owner calls `save`.
 ///

@@ -30,7 +30,8 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private var isStale = false
     /// Whether the caller will commit again if this attempt fails on a stale placement.
     var mayBeRetried: Bool = false
-    /// Whether it has failed that way. The next attempt then stores the hints, since it knows whether a quorum has the change.
+    /// Whether this attempt failed on a stale placement and will be retried. The next attempt then stores the hints,
+    /// since it knows whether a quorum has the change.
     private(set) var isToBeRetried: Bool = false
 
     init(

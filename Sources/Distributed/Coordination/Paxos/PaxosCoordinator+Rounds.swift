@@ -202,8 +202,8 @@ extension PaxosCoordinator {
     func commit(_ decision: PaxosProposal, _ run: PaxosRun) async throws {
         if try await isSuperseded(decision, run) { return try checkStored(superseded: decision, run) }
         var commit: PaxosCommit = startCommit(decision, run, mayBeRetried: true)
-        // Release the partition early: the next proposer finds the decision on the replicas, or commits it itself.
-        // After a transaction, that would cost a round on all its participants.
+        // Release the partition early: the next proposer finds the decision on the replicas, or commits it itself. A
+        // transaction keeps it, because committing one would cost that proposer a round on all its participants.
         if decision.transaction == nil { run.leave() }
         var pause: Duration = .milliseconds(25)
         while let failure = await commit.wait() {

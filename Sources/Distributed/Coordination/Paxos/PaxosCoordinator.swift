@@ -219,7 +219,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Reads a further page. A different quorum may lack the last commit entirely; the original quorum is then queried.
+    /// Reads a further page. The last commit may not have reached any replica of a different quorum. In that case the
+    /// quorum that promised is queried.
     private func readNextPage(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws
         -> PrepareRound?
     {

@@ -116,7 +116,8 @@ package struct PaxosProposal: Hashable, Sendable {
 /// The outcome of a proposal whose acceptance the proposer did not observe.
 package enum ProposalFate: Sendable, Equatable {
     case decided
-    /// It was not decided before the current ballot, and never will be once that ballot decides another value.
+    /// The proposal was not decided before the current ballot, and never will be once that ballot decides another
+    /// value.
     case undecided
     /// So many values have been decided since that the history no longer covers it.
     case unknown

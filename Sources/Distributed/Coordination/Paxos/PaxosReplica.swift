@@ -125,7 +125,7 @@ package final class PaxosReplica: @unchecked Sendable {
                 ticket.isCatchUp = true
                 _ = try await apply(decision, &stored, request.table, request.key, ticket, isCatchUp: true)
             }
-            // Its condition was evaluated on rows that a TRUNCATE is removing.
+            // The proposal's condition was evaluated on rows that a TRUNCATE is removing.
             if isOvertaken {
                 proposerPriority.finished(token, request.proposal.ballot)
                 return (stored.state.floor, .start)
@@ -256,7 +256,7 @@ package final class PaxosReplica: @unchecked Sendable {
             shard.admission.mayHavePurged(target, since: madeAt),
             let token = Token(ofMutation: decision.mutation.span.bytes)
         else { return false }
-        // Its coordinator has not copied the rows; release 1.5 coordinators never do.
+        // The catch-up's coordinator has not copied the rows; release 1.5 coordinators never do.
         if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
         let watermark: Int64 = shard.repairWatermark(target.id, token)

@@ -70,7 +70,8 @@ package struct PaxosRequest {
         return ReplicaPlan(seen, counts, local: local).writeRule(serial)
     }
 
-    /// Returns the level and rule of a commit. A transaction also needs a serial quorum, at any commit level.
+    /// Returns the level and rule of a commit. A transaction is settled only when serial quorums have recorded its
+    /// decision, whatever the commit level.
     func commitRule(of decision: PaxosProposal, at commit: Consistency, _ plan: ReplicaPlan, local: NodeID) -> (
         Consistency, ConsistencyRequirement
     ) {

@@ -157,7 +157,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package enum Step: Sendable, Equatable {
         /// A value of this request was decided.
         case applied(origin: Ballot)
-        /// It can no longer be determined whether a value of this request was decided.
+        /// Whether a value of this request was decided can no longer be determined.
         case outcomeUnknown
         /// An unfinished value must be proposed again first.
         case finish(PaxosProposal)

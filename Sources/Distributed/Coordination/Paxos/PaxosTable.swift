@@ -2,8 +2,8 @@ package import DataModel
 package import Primitives
 import Storage
 
-/// Encodes Paxos state in `system.paxos`. There is one row per table, under the same partition key as the data, so that
-/// both are on the same shard for any shard count.
+/// Encodes Paxos state in `system.paxos`. The partition key is that of the data, and the clustering key is the table
+/// ID. The state and its data are therefore on the same shard for any shard count.
 package struct PaxosTable: Sendable {
     package let id: UUID
     private let promised: UInt16
@@ -12,9 +12,10 @@ package struct PaxosTable: Sendable {
     private let committedBallot: UInt16
     private let committed: UInt16
     private let receipt: UInt16
-    /// Identifies the last intent whose transaction is settled.
+    /// The column `proposal_version`. Unlike in Cassandra, it holds the abbreviated origin ballot of the last intent
+    /// whose transaction is settled.
     private let settlement: UInt16
-    /// The first six columns, sorted in the order in which cells are written.
+    /// The IDs of all columns above except `settlement`, ascending, because cells are written in column order.
     private let columns: [UInt16]
 
     /// Looks up the column IDs. Returns nil if `definition` is not that of the Paxos table.
@@ -51,21 +52,23 @@ package struct PaxosTable: Sendable {
     /// A stored state, with the cell timestamps that the next update must exceed.
     package struct Stored: Sendable, Equatable {
         package var state = PaxosState()
-        /// By column ID.
+        /// The write timestamp of each cell, indexed by column ID.
         fileprivate var timestamps: SIMD16<Int64> = .zero
         fileprivate var acceptedAtSeconds: Int64 = 0
-        /// Identifies the node that recorded the decision, as streaming brings in other nodes' rows. Nil if release 1.5
-        /// wrote it.
+        /// Distinguishes this node's own commits from streamed ones (`docs/formats/internode.md`). Stored in
+        /// `most_recent_commit_version`. Nil in rows that release 1.5 wrote.
         package var receipt: UInt32?
-        /// The ballot of a stored decision that `state` omits, because this node may lack its rows.
+        /// The ballot of a stored decision that is hidden from `state`, because this node may not have applied the
+        /// decision's mutation.
         var withheld: Ballot = .none
-        /// Whether that decision may be the only proof that its transaction has committed.
+        /// Whether the withheld decision may be the only proof that its transaction has committed.
         var withholdsIntent: Bool = false
 
         package init() {}
 
-        /// Forgets an accepted write before the state of any later ballot can expire, or it would look unfinished again.
-        /// Its own TTL does not ensure that, because `gc_grace_seconds` may have been lowered since.
+        /// Drops an accepted proposal before the state of any later ballot can expire. Otherwise it would look in
+        /// progress again. The proposal's TTL is not enough, because `gc_grace_seconds` may have been lowered since it
+        /// was written.
         mutating func expireAcceptedWrite(_ options: TableOptions, now: Int64) {
             guard state.accepted?.isEmpty == false else { return }
             let floor: Int64 = options.graceFloorMicroseconds / 1_000_000
@@ -111,7 +114,7 @@ package struct PaxosTable: Sendable {
         return stored
     }
 
-    /// Abbreviates a ballot to four of its random bytes, which is the size of the column.
+    /// Returns the low 32 random bits of a ballot. The column holds only four bytes.
     private static func name(of origin: Ballot) -> UInt32 { UInt32(truncatingIfNeeded: origin.tie) }
 
     // MARK: Writing
@@ -134,8 +137,8 @@ package struct PaxosTable: Sendable {
 
         var expiry: Int64 { now &+ Int64(seconds) }
 
-        /// A decision expires at the same time on all replicas, counted from its ballot. Its origin can be older than a
-        /// proposal that it has superseded.
+        /// Returns a decision's expiry, counted from its ballot so that it is the same on all replicas. It is not
+        /// counted from `origin`, which can be older than a proposal that the decision superseded.
         func expiry(of decision: PaxosProposal) -> Int64 {
             min(expiry, decision.ballot.microseconds / 1_000_000 &+ Int64(seconds))
         }
@@ -157,7 +160,8 @@ package struct PaxosTable: Sendable {
                 guard let change = change(of: column, from: stored.state, to: state, receipt, lifetime) else {
                     continue
                 }
-                // A tombstone wins a tie, and must stay below the next ballot.
+                // A tombstone wins a timestamp tie, so it needs no increment. Its timestamp must stay below the next
+                // ballot's.
                 let earliest: Int64 = stored.timestamps[Int(column)] &+ (change.value == nil ? 0 : 1)
                 let timestamp: Int64 = max(earliest, ballot(of: column, in: state).microseconds)
                 if let value = change.value {
@@ -171,7 +175,8 @@ package struct PaxosTable: Sendable {
         }
     }
 
-    /// Returns the mutation that records a settlement. It needs no stored state, and may precede the decision.
+    /// Returns the mutation that records a settlement. It does not depend on the stored state, so it is safe if it
+    /// arrives before the decision.
     func mutation(in clustering: [UInt8], key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) -> [UInt8] {
         mutation(in: clustering, key: key, base: origin, byteCount: 0) { row, writer in
             withUnsafeBytes(of: PaxosTable.name(of: origin).bigEndian) { name in
@@ -200,8 +205,9 @@ package struct PaxosTable: Sendable {
         return writer.array()
     }
 
-    /// The ballot that dates a cell. Streaming merges the rows of several replicas by timestamp, so a late commit must not
-    /// be dated by a newer promise: it would hide what another replica has accepted or committed in between.
+    /// Returns the ballot that gives a cell its write timestamp. Streaming merges the rows of several replicas by
+    /// timestamp. A late commit must therefore not use a newer promise's timestamp: it would shadow what another
+    /// replica accepted or committed in between.
     private func ballot(of column: UInt16, in state: PaxosState) -> Ballot {
         switch column {
         case promised: state.promised

@@ -7,11 +7,11 @@ import DataModel
 struct RetrySeniority {
     private struct Entry {
         let since: Int64
-        /// On the monotonic clock.
+        /// When the entry expires, on the monotonic clock.
         let expiryNanoseconds: UInt64
     }
 
-    /// By sorted tokens; the youngest first, and never empty.
+    /// The entries for each sorted list of tokens. Each array has the youngest first, and is never empty.
     private var entries: [[Token]: [Entry]] = [:]
     private var count: Int = 0
     private var nextSweepNanoseconds: UInt64 = 0

@@ -7,8 +7,8 @@ package import Storage
 ///
 ///     cursor of shard 0 ─▶ fill ─▶ cursor of shard 1 ─▶ fill ─▶ … ─▶ page
 ///
-/// Only live rows are counted. Dead rows are included too, because the other replicas may lack their tombstones. If the
-/// request says so, dead rows are omitted instead, and the digest shows whether the replicas agree on them.
+/// Only live rows count toward the row limit. Dead rows and all tombstones are included, because other replicas may
+/// lack them. With `omitsDeadRows`, dead rows are omitted, and the digest shows whether the replicas agree on them.
 ///
 /// `Sendable` is unchecked because the one task that reads a page hands it from shard to shard.
 package final class PageWriter: @unchecked Sendable {
@@ -31,17 +31,17 @@ package final class PageWriter: @unchecked Sendable {
     /// The number of rows to read individually before trying the next batch.
     private var rowsUntilBatch: Int
     package private(set) var isFull = false
-    /// The total number of cursor steps so far.
+    /// The work done so far, in cursor steps. Seeks and batches add an estimate.
     package private(set) var stepCount = 0
     /// Whether the page was abandoned because it exceeds the tombstone limit.
     package var hasTooManyTombstones: Bool { request.tombstoneLimit.map { tombstoneCount > $0 } ?? false }
 
     // The partition that is being written.
     private var fragment: (start: Int, mutation: MutationWriter, token: Token)?
-    /// The range of its key in `bytes`.
+    /// The position of the open partition's key in `bytes`.
     private var keyRange: Range<Int> = 0..<0
     private var ranges: [RangeDeletion] = []
-    /// The row at which a limit has ended the partition, if it has ranges.
+    /// The clustering key of the row at which a limit was reached. Set only if the partition has range tombstones.
     private var stopClustering: [UInt8]?
     private var hasLiveRow = false
     private var hasLiveStatic = false
@@ -92,7 +92,8 @@ package final class PageWriter: @unchecked Sendable {
         case finished, blocked, pausing
     }
 
-    /// Reads at most `stepCount` steps without waiting. It may be called again, even after it has finished.
+    /// Reads without waiting, until about `stepCount` steps are used. A batch or a seek can exceed that. It may be
+    /// called again, even after it has finished.
     package func fill(from cursor: ReadCursor, stepCount: Int) throws(StorageError) -> Progress {
         let end: Int = self.stepCount &+ stepCount
         while self.stepCount < end {
@@ -199,12 +200,13 @@ package final class PageWriter: @unchecked Sendable {
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
         }
         mutation.beginRows(&bytes)
-        // Drop ranges that the partition deletion covers: they are redundant, and not every replica still has them.
+        // Drop range tombstones that the partition deletion shadows: they are redundant, and not every replica still
+        // has them.
         ranges = cursor.rangeDeletions.filter { !deletion.covers($0.deletion.timestamp) }
         fragment?.mutation = mutation
     }
 
-    /// Hot: once per row of a read from several replicas.
+    /// Adds a row to the page and the digest. Hot: once per row of a read that involves several replicas.
     ///
     /// - Parameter cursor: the cursor positioned on the row; nil for a row from a batch.
     private func add(
@@ -263,12 +265,12 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Describes how the other replicas read the cursor's current partition.
+    /// Returns the read parameters that the digest of the current partition's dead rows depends on.
     private func comparison(_ cursor: ReadCursor) -> DeadComparison {
         DeadComparison(graceStart: request.graceStart, slices: request.command.slices(of: cursor.token, cursor.key))
     }
 
-    /// The maximum number of edges in a page.
+    /// The maximum number of boundaries between runs of dead rows that a page reports.
     private static let edgeLimit = 128
 
     /// Records points at which a partition with many dead rows can be split.
@@ -335,7 +337,8 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Whether a range counts as a tombstone of the page. Those beyond its last row are still sent and hashed.
+    /// Whether a range tombstone counts toward the tombstone limit. One beyond the page's last row does not, but is
+    /// still sent and hashed.
     private func isReached(_ range: RangeDeletion) -> Bool {
         let isReversed: Bool = request.command.isReversed
         return stopClustering?.withUnsafeBytes { range.isReached(at: $0, isReversed: isReversed) } ?? true

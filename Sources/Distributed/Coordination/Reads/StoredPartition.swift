@@ -7,7 +7,7 @@ package struct StoredPartition: Sendable {
     package var deletion: Deletion = .none
     package var ranges: [RangeDeletion] = []
     package var staticRow: [UInt8] = []
-    /// By clustering key.
+    /// The encoded rows, by clustering key.
     package var rows: [[UInt8]: [UInt8]] = [:]
 
     package init() {}

@@ -25,7 +25,7 @@ struct LateMutation {
     private var localDeletion: Deletion = .none
     private var localRanges: RangeDeletions = RangeDeletions()
     private var localStaticRow: [UInt8] = []
-    /// By clustering key.
+    /// This node's encoded rows, by clustering key.
     private var localRows: [[UInt8]: [UInt8]] = [:]
 
     init(_ bytes: [UInt8]) throws {

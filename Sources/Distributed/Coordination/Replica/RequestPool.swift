@@ -1,6 +1,6 @@
 /// A reusable object that holds the state of a request.
 protocol PooledRequest: AnyObject {
-    /// Its index in the pool while it is in use. Only the pool may use this.
+    /// The request's index in the pool while it is in use. Only the pool may use this.
     var poolIndex: Int { get set }
 }
 
