@@ -13,7 +13,8 @@ package struct PhiAccrualDetector: Sendable {
     package static let windowCount = 1_000
     /// The assumed first interval. Longer intervals are not typical of a live node and are not sampled.
     package static let initialIntervalNanoseconds: UInt64 = 2_000_000_000
-    /// The floor for the mean interval. Direct and relayed heartbeats can arrive faster, which must not convict sooner.
+    /// The floor for the mean interval. Direct and relayed heartbeats together can arrive more often, but that must not
+    /// make the detector convict a node sooner.
     private static let shortestMeanNanoseconds: Double = 500_000_000
     /// 1 / ln 10, which converts a natural logarithm to base 10.
     package static let scale: Double = 0.434_294_481_903_251_8

@@ -8,7 +8,7 @@ package struct LocalNode: Hashable, Sendable {
     package var clusterName: String
     package var dataCenter: String
     package var rack: String
-    /// In ascending order.
+    /// The node's tokens, in ascending order.
     package var tokens: [Token]
     /// Microseconds since 1970.
     package var firstStartedAtMicroseconds: Int64

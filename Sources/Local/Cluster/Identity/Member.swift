@@ -24,7 +24,7 @@ package struct Member: Hashable, Sendable {
     package var native: SocketAddress
     package var datacenter: String
     package var rack: String
-    /// In ascending order.
+    /// The member's tokens, in ascending order.
     package var tokens: [Token]
     package var state: MemberState
     package var releaseVersion: String

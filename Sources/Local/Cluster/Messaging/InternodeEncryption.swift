@@ -34,7 +34,8 @@ extension ShardMessages {
 
     /// Returns the reason to reject a plaintext connection, or nil if it is allowed.
     ///
-    /// The peer's location follows from the ID that it claims. Any process that can reach the port can claim that ID.
+    /// The peer's location follows from the ID that it claims. Without TLS, any process that can reach the port can
+    /// claim that ID.
     func plaintextRefusal(_ hello: Hello) -> HandshakeRefusal? {
         guard !context.settings.acceptsPlaintext, mustEncrypt(with: hello.sender) else { return nil }
         return HandshakeRefusal(
@@ -46,7 +47,8 @@ extension ShardMessages {
 
 extension PeerLink {
     /// Switches the link to TLS and returns true if the peer's rejection only demands TLS and this node supports it.
-    /// That happens when the peer does not know this node yet or has a stricter setting. Queued messages stay queued.
+    /// That happens when the peer does not know this node yet or has a stricter setting. Queued messages wait for the
+    /// TLS connection, and all later connections of the link also use TLS.
     func encrypts(after refusal: HandshakeRefusal) -> Bool {
         guard refusal.code == HandshakeRefusal.notEncrypted, !isAskedToEncrypt,
             shard.context.settings.outboundSecurity != nil

@@ -95,13 +95,13 @@ package final class MessageService: Messenger, Sendable {
     /// The epoch that was last set, as a function that can be called on any loop.
     package var epochReader: @Sendable () -> UInt64 { { [context] in context.epoch.load(ordering: .relaxed) } }
 
-    /// Sets the callback for a member having a later epoch than this node. It runs on any loop, before the message is
-    /// handled.
+    /// Sets the callback that is called when a message shows that a member has a later epoch than this node. It runs on
+    /// any loop, before the message is handled.
     package func whenBehind(_ body: @escaping @Sendable (UInt64) -> Void) {
         context.memberIsAhead.set(body)
     }
 
-    /// Rejects requests that were routed by a placement older than `epoch`. In effect on every loop on return.
+    /// Rejects requests that were routed by a placement older than `epoch`. Returns once every loop does so.
     package func requirePlacement(of epoch: UInt64) async {
         for shard in shards {
             await shard.loop.value { shard.requiredEpoch = max(shard.requiredEpoch, epoch) }

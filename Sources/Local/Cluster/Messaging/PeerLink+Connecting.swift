@@ -118,8 +118,8 @@ extension PeerLink {
         close(.unreachable(peer))
     }
 
-    /// The nanoseconds of silence after which a peer is tried last, or its connection is closed. The bulk lane is
-    /// slower.
+    /// How long a peer may be silent, in nanoseconds. After the first limit it is tried last, and after the second its
+    /// connection is closed. The third replaces the second on the bulk lane, whose requests take longer.
     private static let noticedSilence: UInt64 = 1_000_000_000
     private static let longestSilence: UInt64 = 3_000_000_000
     private static let longestBulkSilence: UInt64 = 30_000_000_000

@@ -137,8 +137,8 @@ public final class PeerLink: @unchecked Sendable {
         return true
     }
 
-    /// Tells a reader to retry. This exceeds the limit by a few bytes, but a congested connection reads no more
-    /// requests.
+    /// Responds that the send queue is full, so that the reader retries. The response exceeds the queue limit by a few
+    /// bytes, but a congested connection reads no more requests.
     @inline(never)
     private func refuseAsFull(_ place: ReplyAddress) {
         start(place.verbNumber, MessageHeader.response | MessageHeader.failure, place.id, 0, place.deadlineNanoseconds)

@@ -10,7 +10,7 @@ package struct TrafficCounts: Equatable, Sendable {
     package var failedRequests: UInt64 = 0
     /// Responses that arrived when their request was no longer pending.
     package var lateResponses: UInt64 = 0
-    /// Messages that expired before they were sent, and before they were read.
+    /// Outgoing messages that expired before they were sent, and incoming ones that expired before they were read.
     package var expiredOutgoing: UInt64 = 0
     package var expiredIncoming: UInt64 = 0
     /// Outgoing and incoming messages that were rejected because of overload.

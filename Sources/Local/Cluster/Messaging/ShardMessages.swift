@@ -164,7 +164,7 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     /// Returns the identity to present over a link. An `addressed` link is used to ask which cluster the peer belongs
-    /// to, so it omits the cluster ID.
+    /// to. It omits this node's cluster ID, because the peer may belong to another cluster.
     func identity(for link: PeerLink) -> MessageIdentity {
         var identity: MessageIdentity = context.identity
         if link.role == .addressed { identity.clusterID = UUID(high: 0, low: 0) }

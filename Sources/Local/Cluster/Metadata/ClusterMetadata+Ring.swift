@@ -280,8 +280,9 @@ extension ClusterMetadata {
         return after
     }
 
-    /// Returns the ranges that an aborting change has handed over to their previous replicas. Those have received every
-    /// write since, so no streaming is needed. A dead node has not, and fetches the ranges if it comes back.
+    /// Gives the ranges that an aborting change has handed over back to their previous replicas. Those replicas have
+    /// received every write since, so no streaming is needed. A dead node has not, and fetches the ranges if it comes
+    /// back.
     package func givingBack(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step else { throw .superseded }

@@ -273,7 +273,7 @@ extension MetadataLog {
                     return after
                 }
             } catch {
-                // Changing the voters needs a majority of the current ones. Retry, because another may become
+                // Changing the voters needs a majority of the current ones. Retry, because more of them may become
                 // reachable.
                 guard await sleepBeforeRetry() else { return }
             }

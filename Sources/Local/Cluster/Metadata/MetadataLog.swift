@@ -19,7 +19,7 @@ package actor MetadataLog {
         package var native: SocketAddress
         package var datacenter: String
         package var rack: String
-        /// Its tokens are used only if this node founds the cluster. A joining node is allocated new ones.
+        /// The local node. Its tokens are used only if it founds the cluster. A joining node is allocated new ones.
         package var node: LocalNode
         package var releaseVersion: String
         /// The newest format version that this node supports. It founds clusters with it, and rejects newer ones.
@@ -70,7 +70,7 @@ package actor MetadataLog {
         /// How long the first seed waits for silent seeds before it founds a cluster. They may belong to one and be
         /// starting.
         package var foundingTimeout: Duration = .seconds(30)
-        /// The same wait if the only missing seeds are host names that do not resolve.
+        /// Replaces `foundingTimeout` if the only silent seeds are host names that do not resolve.
         package var unresolvedSeedTimeout: Duration = .seconds(5)
         /// How long a restarting node waits to catch up from its peers.
         package var catchUpTimeout: Duration = .seconds(2)
@@ -99,7 +99,7 @@ package actor MetadataLog {
     let settings: Settings
     let store: MetadataStore
     private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
-    /// Until this time, no new background fetch starts because one is in progress. 0 if none is.
+    /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.
     private nonisolated let followingUntil = Atomic<UInt64>(0)
     private nonisolated let unansweredCount: Atomic<Int> = Atomic(0)
 

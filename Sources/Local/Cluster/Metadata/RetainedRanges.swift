@@ -14,9 +14,9 @@ package struct RetainedRanges: Hashable, Sendable {
     package struct Entry: Hashable, Sendable {
         /// Ranges of which the new owners may have no data. Only `nodetool cleanup --force` deletes them.
         package var unstreamed = TokenRanges.none
-        /// Ranges that the new owners got from other replicas while this one was down, or before this was recorded.
-        /// `nodetool cleanup` deletes them, and so does the node before it owns them again. If it gains them without
-        /// streaming while it is down, it deletes them at startup (`MissedRanges`).
+        /// Ranges that the new owners got from other replicas while this one was down, or that moved before the
+        /// metadata recorded retained ranges. `nodetool cleanup` deletes them, and so does the node before it owns them
+        /// again. If it gains them without streaming while it is down, it deletes them at startup (`MissedRanges`).
         package var unconfirmed = TokenRanges.none
 
         package static let none = Entry()

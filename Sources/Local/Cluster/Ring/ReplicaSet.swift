@@ -23,8 +23,8 @@ public final class ReplicaSet: Sendable {
     public let countIndexes: [Int]
     /// For each position, whether it is in the local datacenter.
     public let isLocal: [Bool]
-    /// A hash of the natural and the pending replicas. It is independent of their order, equal on all nodes, and never
-    /// 0.
+    /// A hash that identifies the natural and the pending replicas. It is independent of their order, equal on all
+    /// nodes, and never 0.
     package let fingerprint: UInt64
     /// The strategy that chose the replicas.
     package let strategy: ReplicationStrategy

@@ -4,11 +4,11 @@ import Primitives
 /// Chooses the tokens of a new node so that all nodes of its datacenter own about the same share of the ring.
 ///
 /// Each new token splits off the front of another node's range, so the task is to choose which ranges to split and
-/// where. Each owner gives up what it holds beyond its new share. Among an owner's ranges, the one is split that leaves
-/// the rack-aware replica load most even. The same arguments always give the same tokens.
+/// where. Each owner gives up what it holds beyond its new share. For each owner, the algorithm splits the range that
+/// leaves the replicated load most even, taking racks into account. The same arguments always give the same tokens.
 package enum TokenAllocation {
-    /// Above this many tokens in the datacenter, chance spreads the replicas well enough, and evaluating every split
-    /// would be slow.
+    /// Above this many tokens in the datacenter, candidate splits are not compared. That would be slow, and the load is
+    /// already even enough.
     private static let weighedTokenCount = 2_048
     /// The minimum fraction of a split range that its owner keeps.
     private static let keptShare = 0.1
@@ -142,7 +142,7 @@ private struct AllocationRing {
         return gifts
     }
 
-    /// Splits one range of the gift's owner.
+    /// Splits one range of the transfer's owner.
     mutating func apply(_ gift: TokenTransfer, weighs: Bool, keeping keptShare: Double) {
         let wanted: Double = gift.share + owed
         let ranges: [Int] = entries.indices.filter { entries[$0].owner == gift.owner }
@@ -191,8 +191,8 @@ private struct AllocationRing {
         }
     }
 
-    /// Updates `held` for a range by replacing its load from before the token at `place` was inserted with its current
-    /// load.
+    /// Updates `held` for one range after a token was inserted at `place`: subtracts the old load and adds the new one.
+    /// `place` is nil for the new range.
     private mutating func recount(_ start: Int, _ place: Int?, _ old: AllocationRing) {
         if let place {
             let former: Int = start > place ? start - 1 : start

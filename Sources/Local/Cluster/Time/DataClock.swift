@@ -166,8 +166,8 @@ public final class DataClock: Sendable {
 
     private var monotonicMicroseconds: Int64 { Int64(clamping: time.monotonicNanoseconds / 1_000) }
 
-    /// Whether a write without a timestamp needs more than `next`, because this node is outvoted or has assigned later
-    /// ones.
+    /// Whether a write without a timestamp needs more than `next`. That is the case if this node is outvoted, or has
+    /// already assigned timestamps that are ahead of its clock.
     ///
     /// Hot: once per write without a client timestamp.
     public var needsCare: Bool {

@@ -44,13 +44,13 @@ public final class HybridClock: Sendable {
     public var current: Int64 { max(time.wallMicroseconds, last.load(ordering: .relaxed)) }
 
     /// Like `current`, for stored items that must precede later truncations: hints, batches and ballots. If this clock
-    /// is too far ahead for peers to follow, it is their time instead.
+    /// is too far ahead for peers to follow, the result is the peers' time instead.
     package var date: Int64 { corrected(current) }
 
     /// Like `next`, with the correction of `date`. Corrected times can repeat.
     package func nextDate() -> Int64 { corrected(next()) }
 
-    /// Like `next`, for a truncation. All later dates are after it.
+    /// Like `next`, for a truncation. Every later value of `date` is greater than the result.
     package func nextCutoff() -> Int64 {
         let now: Int64 = next()
         cutoff.max(now, ordering: .relaxed)

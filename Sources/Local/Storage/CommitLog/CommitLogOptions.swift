@@ -16,13 +16,13 @@ public struct CommitLogOptions: Sendable {
         case ignore
     }
 
-    /// (`commitlog_directory`)
+    /// The directory that holds the segments (`commitlog_directory`).
     public var directory: String
-    /// (`commitlog_sync`)
+    /// When appended records are made durable (`commitlog_sync`).
     public var sync: StorageOptions.Sync
-    /// (`commitlog_segment_size`)
+    /// The size of one segment file (`commitlog_segment_size`).
     public var segmentByteCount: Int
-    /// (`commitlog_total_space`)
+    /// The total size of the segments above which flushes are requested (`commitlog_total_space`).
     public var totalByteCount: Int
     public var failurePolicy: FailurePolicy
 

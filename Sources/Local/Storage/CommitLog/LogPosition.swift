@@ -15,7 +15,7 @@ public struct LogPosition: Hashable, Comparable, Sendable, CustomStringConvertib
 
     static let sequenceBitCount: UInt64 = 40
 
-    /// The position just before the first mutation of the next process run.
+    /// The position just before the first mutation of the run that follows this position's run.
     var startOfNextRun: LogPosition {
         LogPosition(((value >> LogPosition.sequenceBitCount) &+ 1) << LogPosition.sequenceBitCount)
     }

@@ -29,7 +29,7 @@ final class LogSegments: Sendable {
         var listed: LogLocation?
         /// The first segment since the last failed write. Earlier segments may be incomplete.
         var trustedFrom: UInt64
-        /// The segment after the last one that became clean before it was synced, and so never was.
+        /// The segment after the last one that was never synced because it became clean first.
         var syncedFrom: UInt64 = 0
         /// The segment, tables and time of the last flush request.
         var lastFlushRequest: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)

@@ -29,7 +29,7 @@ struct SyncMark: Equatable {
     var number: UInt64
     /// All chunks of the segment that start before this offset are present.
     var headsBefore: Int
-    /// The same offset for the previous segment, or 0 if that segment is untrusted.
+    /// Like `headsBefore`, for the previous segment. 0 if that segment is untrusted.
     var previousEnd: Int
     /// The end of each shard's last record. All earlier records are present.
     var ends: [SegmentOffset]

@@ -9,7 +9,7 @@ package struct CompactionContext: Sendable, Equatable {
     package var flushByteCount: Int = 1 << 20
     /// The number of shards of the node.
     package var shardCount: Int = 1
-    /// Whether the shard has not flushed for a while, so that compactions do not compete with writes.
+    /// Whether the shard has not flushed for a while. Compactions then do not compete with writes.
     package var isQuiet: Bool = false
 
     package init() {}

@@ -26,8 +26,8 @@ package struct DeadRowSum: Hashable, Sendable {
 
     package var isZero: Bool { low == 0 && high == 0 }
 
-    /// The rank of the position after this row as a boundary. It depends only on the hash, so replicas with the same
-    /// rows split partitions at the same positions.
+    /// How suitable the position after this row is as a boundary. The level depends only on the row's hash, so replicas
+    /// with the same rows split partitions at the same positions.
     var edgeLevel: Int { isZero ? 0 : low.trailingZeroBitCount }
     /// The default boundary level between ranges: about one row in a thousand.
     static let defaultEdgeLevel = 10
@@ -46,8 +46,8 @@ struct DeadRowHashes: Hashable, Sendable {
     /// The earliest and latest tombstone creation or cell expiration time, in seconds since 1970.
     private var earliest: Int64 = .max
     private var latest: Int64 = .min
-    /// The second at which the last cell expired. Tombstones do not count, because they do not record when the shadowed
-    /// data died and also apply to reads at earlier times.
+    /// The second from which nothing is live: when the last cell expired. Tombstones do not count, because they do not
+    /// record when the shadowed data died, and they also apply to reads at earlier times.
     private(set) var deadSince: Int64 = .min
 
     init() {}

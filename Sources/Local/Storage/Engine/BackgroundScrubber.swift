@@ -120,7 +120,7 @@ final class BackgroundScrubber: @unchecked Sendable {
         do throws(DiskError) {
             medium = try await shard.host.disk.open(file.table.path, .readFromMedium)
         } catch {
-            // It was compacted meanwhile, or it has vanished, which the next attempt to open it will report.
+            // The SSTable was compacted meanwhile, or has vanished, which the next attempt to open it will report.
             guard case .notFound = error else { throw StorageError(error) }
             return pass(generation, file.byteCount - start)
         }

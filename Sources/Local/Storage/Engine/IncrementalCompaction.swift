@@ -35,7 +35,8 @@ struct IncrementalCompaction {
     /// The token range that the inputs cover together.
     private let span: ClosedRange<Token>
     private let pieces: [Piece]
-    /// The output of other shards for SSTables shared with this one. Those free no space until all shards are done.
+    /// The bytes that other shards write when they compact SSTables shared with this one. A shared SSTable frees no
+    /// space until all shards are done.
     private let sharedByteCount: Int
 
     /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.

@@ -12,7 +12,7 @@ final class Recovery: @unchecked Sendable {
     let shards: [ShardStore]
     private let slices: ShardSlices
     private let host: Host
-    /// The positions up to which the shards of earlier layouts flushed each table.
+    /// The flushed commit log position of each table on each shard of an earlier `ShardLayout`.
     private var inherited: [DirtyTable: LogPosition] = [:]
     private(set) var replayedCount = 0
     /// The number of records that were also rejected when they were first written.
@@ -29,8 +29,11 @@ final class Recovery: @unchecked Sendable {
         }
     }
 
-    /// Opens the SSTables of all manifests and quarantines the corrupt ones. Unknown tables also get a store, so that
-    /// their data is kept until they are created or dropped.
+    /// Opens the SSTables of all manifests and quarantines the corrupt ones. A table that is in a manifest but not in
+    /// the schema gets an orphan store. This keeps its data until the table is created or dropped.
+    ///
+    /// An intact SSTable is also quarantined if cleanup removed tokens while it could not be opened
+    /// (`DeferredCleanup`), so that those rows are not served.
     func openFiles() async throws(StorageError) {
         for shard in shards {
             for table in shard.directory.manifest.tables where !table.isDropped {
@@ -100,11 +103,13 @@ final class Recovery: @unchecked Sendable {
     /// Whether the memtables are large enough that `flush` is due.
     var isFull: Bool { !isOutOfSpace && shards.contains { $0.budget.needsFlush } }
 
-    /// Whether a flush ran out of disk space. Replayed data then stays in memory, and the old commit log stays on disk.
+    /// Whether a flush ran out of disk space. Until space is available, replayed data stays in memory and the old
+    /// commit log stays on disk.
     private(set) var isOutOfSpace = false
 
-    /// Flushes the replayed data, as far as disk space allows. No flushed positions are recorded. After another crash,
-    /// the old commit log is replayed again into whichever shard then owns each record, which is idempotent.
+    /// Flushes the replayed data, as far as disk space allows. No flushed positions are recorded. Until the old commit
+    /// log is deleted, another crash replays each record again, into the shard that then owns it. This is safe because
+    /// applying a mutation twice has no further effect.
     func flush() async throws(StorageError) {
         let calls: [LoopCall<Void>] = shards.map { shard in
             LoopCall<Void>("flush what was replayed", on: shard.loop, of: host) { () throws(StorageError) in

@@ -24,7 +24,8 @@ final class ShardMaintenance {
         self.corruption = CorruptionHandler(shard)
     }
 
-    /// Flushes all memtables, as far as the disk allows, and waits for the background tasks. The shard must be closed.
+    /// Flushes all memtables, as far as the disk allows, and waits for the background tasks. The shard must already be
+    /// closed.
     func stop() async {
         scheduler.cancelAll()
         do throws(StorageError) {
