@@ -120,7 +120,8 @@ final class DataBlocks {
             throw .corrupt(
                 path: path, offset: Int(clamping: start), part: .file, what: "a chunk is truncated")
         }
-        // Incompressible data grows only slightly.
+        // Compression expands incompressible data only slightly, so a much longer chunk means that its offsets are
+        // corrupt.
         guard end - start <= UInt64(info.chunkByteCount) * 2 + 1_024 else {
             throw .corrupt(
                 path: path, offset: Int(start), part: .file,

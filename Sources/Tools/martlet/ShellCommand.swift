@@ -104,7 +104,8 @@ struct ShellCommand: AsyncParsableCommand {
     }
 
     func shellOptions() throws -> ShellOptions {
-        // Selecting the zone of cqlshrc would change what --timezone local means.
+        // With --timezone, do not apply the time zone in cqlshrc. It would change the process's zone, which `--timezone
+        // local` refers to.
         var options: ShellOptions = try connection.shellOptions {
             timezone == nil ? ProcessZone.select($0) : ProcessZone.current
         }

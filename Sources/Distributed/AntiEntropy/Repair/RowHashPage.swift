@@ -3,7 +3,8 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// A page of one replica's unit hashes, in order.
+/// A page of one replica's row and partition header hashes, in order (docs/formats/repair.md). The header ("head") is
+/// the partition deletion, the range tombstones and the static row.
 ///
 ///     page := flags u8 (1: covers the whole request) · [mark] · partition*
 ///     partition := token i64 · key (u16 length · bytes) · flags u8 (1: head) · [head hash (16)]
@@ -34,7 +35,7 @@ package struct RowHashPage: Sendable, Equatable {
         }
     }
 
-    /// The position that the page reaches, or nil if it reaches the end of the request.
+    /// The last position in this page; the next page resumes after it. Nil if this is the last page.
     package var covered: ReadMark?
     package var partitions: [Partition]
 
@@ -148,8 +149,8 @@ package final class RowHashPageWriter: @unchecked Sendable {
         hasher.beginPartition(cursor.token, cursor.key)
         byteCount += 15 + partition.key.count
         readByteCount += cursor.key.count + cursor.staticRow.count
-        // If the page resumes inside a partition, its head was already sent, and only some of its range tombstones are
-        // here.
+        // Skip the header of a resumed partition. An earlier page has its hash, and this cursor has only some of its
+        // range tombstones.
         let isContinued: Bool = mark?.clustering != nil && mark?.token == cursor.token && mark?.key == partition.key
         if !isContinued {
             partition.head = try hasher.head(

@@ -20,8 +20,8 @@ package enum StreamMessages {
         package var pull: UUID
         package var title: String
         package var ranges: TokenRanges
-        /// Whether a source that is incomplete in the ranges sends what it has. Only set for a source that has
-        /// responded with `StreamRefusal.incomplete`, because older releases cannot read the flag.
+        /// Whether a source that has lost data in these ranges should stream what it still has. Only set for a source
+        /// that has responded with `StreamRefusal.incomplete`, because older releases cannot read the flag.
         package var acceptsIncomplete = false
     }
 
@@ -33,15 +33,15 @@ package enum StreamMessages {
         package var restByteCount: Int
         package var restPartitionCount: Int
         package var files: [OfferedFile]
-        /// The source's last completed truncation of the table before it captured its SSTables.
+        /// The stamp of the last TRUNCATE that the source had completed before it pinned its SSTables.
         package var truncation: Int64 = 0
         /// The source's repair watermarks at that time.
         package var watermarks = TokenTimeMap()
-        /// The tokens in which the source is incomplete. Only sent in response to `acceptsIncomplete`.
+        /// The token ranges in which the source has lost data. Only sent in response to `acceptsIncomplete`.
         package var lacking: TokenRanges = .none
     }
 
-    /// Requests bytes of an SSTable. At the end offset, the response is the file's CRC-32C.
+    /// Requests bytes of an SSTable. If `offset` is the file's length, the response is the file's CRC-32C.
     ///
     ///     file piece := session 16 · number u32 · offset u64 · length u32
     package struct FilePiece: Sendable, Hashable {
@@ -51,7 +51,8 @@ package enum StreamMessages {
         package var byteCount: UInt32
     }
 
-    /// Requests a chunk of rows. The first request of a lane creates it and gives its ranges.
+    /// Requests a chunk of rows. Each shard of the receiver has its own sequence of chunks, called a lane. The first
+    /// request opens the lane and gives its token ranges.
     ///
     ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · position)?
     package struct Rows: Sendable, Hashable {
@@ -71,9 +72,9 @@ package enum StreamMessages {
         package var position: StreamPosition?
     }
 
-    /// The maximum size of a chunk's piece in one response.
+    /// The maximum number of chunk bytes in one response. A larger chunk takes several responses.
     static let responseByteCountLimit = 8 << 20
-    /// The maximum chunk size, which fits one row and the head of its partition.
+    /// The maximum chunk size. It is large enough for the largest row together with its partition header.
     static let chunkByteCountLimit = 1 << 30
 }
 

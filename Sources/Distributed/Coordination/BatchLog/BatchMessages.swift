@@ -8,7 +8,7 @@ import Primitives
 ///     remove := format u8 (1) · batch (16)                                              no response
 enum BatchMessage {
     private static let format: UInt8 = 1
-    /// The maximum number of mutations in a batch, which is the limit of a BATCH statement.
+    /// The maximum number of mutations in a batch. It equals the maximum number of statements in a BATCH.
     static let maximumCount = 65_535
 
     static func write(_ batch: StoredBatch, to writer: inout ByteWriter) {

@@ -21,6 +21,7 @@ package final class PageWriter: @unchecked Sendable {
     private var liveRowCount = 0
     /// Counts only tombstones within their grace period.
     private var tombstoneCount = 0
+    /// The last position included, if a limit ended the page.
     private var covered: ReadMark?
     private var leftOut = ReadPage.OmittedRows()
     private var hasOmittedRows = false

@@ -91,7 +91,8 @@ package enum CompactLayout {
         return ordinary
     }
 
-    /// The first unused name of `stem`, `stem1`, `stem2` and so on, as Cassandra chooses it.
+    /// Returns `stem` with the lowest unused numeric suffix from `first` on, as Cassandra does. A suffix of 0 is
+    /// omitted.
     private static func freeName(_ stem: String, from first: Int, in table: TableDefinition) -> String {
         let taken: Set<String> = Set(table.columns.map(\.name) + table.droppedColumns.map(\.name))
         let names = (first...).lazy.map { $0 == 0 ? stem : "\(stem)\($0)" }

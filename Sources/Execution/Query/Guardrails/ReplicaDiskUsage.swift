@@ -9,7 +9,7 @@ package struct ReplicaDiskUsage: Sendable {
         case full = "FULL"
     }
 
-    /// As in Cassandra, not every write gets a warning.
+    /// The minimum time between two warnings on one shard: 30 minutes. Cassandra also rate-limits this warning.
     private static let warningIntervalNanoseconds: UInt64 = 1_800_000_000_000
 
     /// A node without an entry is `.spacious`.

@@ -2,8 +2,8 @@ import CQL
 
 /// The errors for CQL statements that this server does not support.
 ///
-/// The objects that they would create never exist, so a DROP behaves as it does for any missing object. Migrations
-/// often start with `DROP TRIGGER IF EXISTS`.
+/// A trigger can never exist, so DROP TRIGGER behaves as it does for any missing object. Migrations often start with
+/// `DROP TRIGGER IF EXISTS`.
 enum UnsupportedStatements {
     /// - Parameter keyspace: the session's keyspace.
     /// - Returns: nil if the statement is a no-op.

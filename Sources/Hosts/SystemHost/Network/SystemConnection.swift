@@ -2,7 +2,8 @@ import Environment
 import NIOCore
 import Primitives
 
-/// A TCP connection: the channel's handler, through which the owner also sends.
+/// A TCP connection, implemented as a NIO channel handler. Its owner is the `ConnectionHandler` that receives its input
+/// and sends through it.
 ///
 /// Hot: `channelRead`, `channelReadComplete` and `send` run once per read of a busy connection, regardless of how many
 /// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sending` is
@@ -35,12 +36,12 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private var isPaused = false
     private var isClosing = false
     private var awaitsDrain = false
-    /// Whether the owner has seen unsent bytes and must be notified when they have been sent.
+    /// Whether the owner has read a nonzero `unsentByteCount` and therefore expects a call to `drained`.
     private var owesDrained = false
     /// Whether the peer has half-closed the connection.
     private var hasInputEnded = false
     private var lastError: NetworkError?
-    /// Whether data can flow. False until a TLS handshake completes.
+    /// Whether data can flow. Always true without TLS. With TLS, false until the handshake completes.
     private var isReady = true
     private var opensWhenReady = false
     /// Fulfilled when the handshake completes.
@@ -55,8 +56,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     /// Declares that the channel has TLS handlers. Call it before adding this handler to the pipeline.
     ///
-    /// - Parameter ready: fulfilled when the handshake completes, and only then is the owner opened. If nil, the owner
-    ///   is opened before the handshake.
+    /// - Parameter ready: fulfilled when the handshake completes. The owner's `opened` is delayed until then. If nil,
+    ///   `opened` is called before the handshake.
     func awaitSecurity(_ ready: EventLoopPromise<Void>?) {
         isReady = false
         opensWhenReady = ready != nil
@@ -95,7 +96,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     var unsentByteCount: Int {
-        // Querying the channel takes several casts, and every flush has already done it.
+        // Avoid querying the channel, which takes several casts. If neither flag is set, the last flush left nothing
+        // queued.
         guard needsFlush || awaitsDrain else { return 0 }
         let count: Int = queuedByteCount
         if count > 0 { owesDrained = true }
@@ -112,8 +114,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         if !awaitsDrain, queuedByteCount > 0 { awaitDrain(context) }
     }
 
-    /// Notifies the owner if it is owed `drained`. Output produced during a read is flushed only afterward, so the
-    /// owner may have paused for bytes that the kernel then accepted all at once.
+    /// Calls `drained` if the owner expects it. Output written during a read is flushed after the read. The owner may
+    /// have paused because of that output. If the kernel accepts all of it at once, nothing else calls `drained`.
     private func notifyDrained() {
         guard owesDrained, !awaitsDrain, !isClosing else { return }
         owesDrained = false
@@ -196,7 +198,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         if held.readableBytes == 0 {
             if held.capacity > SystemConnection.retainedByteCount { held = ByteBuffer() } else { held.clear() }
         } else {
-            // Compacting costs the length of the remainder, so do it only when at least as much has been consumed.
+            // Discarding consumed bytes copies the unread ones, so do it only when at least half of the buffered bytes
+            // are consumed.
             if held.readerIndex >= held.readableBytes { held.discardReadBytes() }
         }
     }
@@ -225,7 +228,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         // job, so that an owner that pauses repeatedly does not starve the loop's sockets.
         systemLoop.execute { [self] in
             redeliverInput()
-            // Resume reading only now, or held input would grow faster than such an owner consumes it.
+            // Read from the socket only after redelivery. Otherwise the buffer would grow faster than an owner that
+            // keeps pausing consumes it.
             if !isPaused { setAutomaticReading(true) }
         }
     }

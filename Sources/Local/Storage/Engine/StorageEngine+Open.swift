@@ -14,7 +14,7 @@ extension StorageEngine {
     ///   - events: receives background events from now on, on any thread.
     /// - Throws: `.damaged` with the file's path if the commit log, a manifest or the layout is corrupt;
     ///   `.disk(.locked)` if another process has locked the directory. Corrupt SSTables are quarantined instead
-    ///   (`setAsideFiles`).
+    ///   (`QuarantinedSSTable`).
     package static func open(
         _ options: StorageOptions, host: Host, tables: [TableDefinition], purgeRule: PurgeRule? = nil,
         logLoss: @escaping @Sendable (UUID) -> LogLoss = { _ in .final }, isLocked: Bool = false,

@@ -64,7 +64,7 @@ struct ArenaTree {
 
     /// The path from the root to a key's leaf. Only splits need it.
     private struct TreePath {
-        /// A deeper tree is impossible: below a full root, each level multiplies the size by at least 31.
+        /// A deeper tree does not fit in memory: except at the tree's two edges, every node has at least 16 entries.
         static let maximumDepth: Int = 12
 
         var nodes: InlineArray<12, UnsafeMutableRawPointer?> = InlineArray(repeating: nil)

@@ -5,7 +5,8 @@ package struct HTTPRequestParser: Sendable {
         case incomplete
         /// A request and the number of bytes that it occupies.
         case request(HTTPRequest, byteCount: Int)
-        /// Parsing cannot continue. The server must send this response and close the connection.
+        /// The request is rejected, and no later request can be parsed. The server must send this response and close
+        /// the connection.
         case refused(status: Int, reason: String)
     }
 

@@ -30,7 +30,8 @@ package final class AuditSwitch: Sendable {
 
     /// Applies the audit options of a configuration.
     ///
-    /// - Throws: if the options cannot be applied. Nothing has changed in that case.
+    /// - Throws: an error with a message for the operator if the options cannot be applied. The current audit log then
+    ///   stays in use.
     package func configure(_ configuration: NodeConfiguration) async throws {
         let options = try AuditOptions(configuration)
         guard options.isEnabled else {

@@ -18,7 +18,7 @@ package struct RunReport: Sendable {
     package var actions: [OperatorAction] = []
     /// What the operator did and which faults happened meanwhile.
     package var journal: [String] = []
-    /// The number of successful restores of backups and to points in time. Nil unless this is a backup run.
+    /// The numbers of successful backup restores and point-in-time restores. Nil unless this is a backup run.
     package var restoreCounts: (backups: Int, times: Int)?
 
     package var hasPassed: Bool { violations.isEmpty }

@@ -2,7 +2,7 @@ package import Shell
 
 /// Edits one line: consumes terminal bytes and returns actions.
 ///
-/// A pure value without access to the terminal: `LineScreen` draws the line, and `LinePrompt` does the I/O. The key
+/// A pure value without access to the terminal: `LineScreen` draws the line, and `InteractiveLoop` does the I/O. The key
 /// bindings are those of Emacs and readline.
 package struct LineEditor: Sendable {
     package enum Action: Equatable, Sendable {

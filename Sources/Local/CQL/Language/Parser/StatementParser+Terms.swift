@@ -6,7 +6,7 @@ extension StatementParser {
         try descend()
         var left = try multiplication()
         while isAt(.plus) || isAt(.minus) {
-            // In `SET c = [1] + c` the column is not a term. The assignment rule reads it.
+            // In the list prepend `SET c = [1] + c`, the last `c` is not a term. Leave `+ c` to the assignment parser.
             if isAt(.plus), startsColumn(1) { break }
             let sign: ArithmeticOperator = isAt(.plus) ? .add : .subtract
             try extendChain()
@@ -103,7 +103,7 @@ extension StatementParser {
         return literal
     }
 
-    /// Reads a set, map or user-defined type literal. The first key distinguishes the last two.
+    /// Reads a set, map or user-defined type literal. It is a user-defined type if its first key is an identifier.
     private mutating func braceLiteral() throws(CQLSyntaxError) -> Term {
         if isName(peek(1)), peek(2).kind == .colon { return try userTypeLiteral() }
         advance()
@@ -156,7 +156,7 @@ extension StatementParser {
         return elements
     }
 
-    /// Reads a type in parentheses. Returns nil without advancing if they contain something else.
+    /// Reads a type hint such as `(int)`. Returns nil without advancing if the parentheses do not contain a type.
     mutating func acceptHint() -> (name: TypeName, start: Checkpoint)? {
         let start = checkpoint
         let inner = peek(1)
@@ -185,7 +185,7 @@ extension StatementParser {
         }
     }
 
-    /// Whether the next lexeme is a literal other than a keyword.
+    /// Whether the current lexeme is a literal. The keywords `null`, `NaN` and `Infinity` do not count.
     var startsLiteral: Bool {
         switch current.kind {
         case .string, .dollarString, .integer, .float, .boolean, .duration, .blob, .uuid, .negativeNaN,

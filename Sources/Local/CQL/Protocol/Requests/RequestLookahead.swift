@@ -1,4 +1,5 @@
-/// Looks ahead at the EXECUTE requests queued after the current one, so that their data can be prefetched.
+/// Scans the EXECUTE requests queued after the current one, so that the memory they need can be prefetched into the CPU
+/// cache.
 ///
 /// It validates nothing. It skips what it does not understand, and a request that it finds may be rejected later.
 ///
@@ -68,8 +69,8 @@ public struct RequestLookahead {
         offset = envelopes.count
     }
 
-    /// Parses the statement ID, optional result metadata ID, consistency, flags and value count (v5 specification,
-    /// 4.1.6).
+    /// Finds the statement ID and the bound values in an EXECUTE body (v5 specification, 4.1.6). Between them are the
+    /// result metadata ID (v5), the consistency level, the flags and the value count.
     @inlinable
     @inline(__always)
     func execution(_ body: UnsafeRawPointer, _ length: Int) -> Execution? {
@@ -79,7 +80,7 @@ public struct RequestLookahead {
             place &+= 2 &+ Int(UInt16(bigEndian: unsafe body.loadUnaligned(fromByteOffset: place, as: UInt16.self)))
         }
         place &+= 2 &+ flagsByteCount &+ 2
-        // Require values without names.
+        // The flag for values (0x01) must be set, and the flag for named values (0x40) must not.
         guard place <= length, unsafe body.load(fromByteOffset: place &- 3, as: UInt8.self) & 0x41 == 0x01 else {
             return nil
         }
