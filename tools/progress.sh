@@ -9,7 +9,7 @@ milestones=(DataModel:15 Storage:40 Coordination:52 ChangeFeeds:62 Query:85 Node
 count_milestones() {
     local index count=0
     for index in "${!milestones[@]}"; do
-        if compgen -G "$1/release/${milestones[index]%:*}.build/*.swift.o" >/dev/null; then count=$((index + 1)); fi
+        if compgen -G "$1/*-linux-*/release/${milestones[index]%:*}.build/*.swift.o" >/dev/null; then count=$((index + 1)); fi
     done
     echo "$count"
 }
