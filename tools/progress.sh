@@ -60,7 +60,7 @@ with_progress() {
     if [ "$status" -eq 0 ]; then
         say "Built in $(((SECONDS - began) / 60)) min $(((SECONDS - began) % 60)) s"
     else
-        grep -av '^\[[0-9]*/[0-9]*\]' "$folder/build.log" | tail -n 200 >&2
+        grep -avE '^(\[[0-9]+/[0-9]+\]|(Fetch|Comput)(ing|ed) |Creating working|Working copy)' "$folder/build.log" | tail -n 200 >&2
     fi
     return "$status"
 }

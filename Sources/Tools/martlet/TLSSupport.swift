@@ -34,7 +34,7 @@ enum TLSSupport {
     /// Builds TLS and restarts the command. Returns only if the executable is not in a clone.
     static func require() {
         // In a clone, the executable is .build-release/TRIPLE/release/martlet.
-        let scratch: [Substring] = (LocalProcess.ownProgram ?? "").split(separator: "/").dropLast(3)
+        let scratch: [Substring] = (LocalProcess.executablePath ?? "").split(separator: "/").dropLast(3)
         guard scratch.last == ".build-release" else { return }
         let script: String = "/" + (scratch.dropLast() + ["tools", "build"]).joined(separator: "/")
         CurrentProcess.replace(with: script, arguments: ["tls", "--run"] + CommandLine.arguments.dropFirst())
