@@ -8,8 +8,8 @@ package import Primitives
 ///     let names = try world.run { try await machine.host.disk.list("/") }
 ///
 /// Jobs run in lanes. The seed picks the next lane among those with a ready job; if there is none, time jumps to the
-/// next timer. The same seed and program produce the same `traceHash` on every run. Code in a world must not use `Task
-/// { }`, `Task.sleep` or anything else that leaves the world's executors.
+/// next timer. The same seed and program produce the same `traceHash` on every run. Code in a world must not use
+/// `Task { }`, `Task.sleep` or anything else that leaves the world's executors.
 ///
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time: the one that calls
 /// `run`.

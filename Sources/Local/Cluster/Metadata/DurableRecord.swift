@@ -54,7 +54,7 @@ package struct DurableRecord: Sendable {
     /// Restores all corrupt records of a directory from their copies before their owners read them, and returns the
     /// errors that it fixed. A record that cannot be restored is left for its owner to report.
     package static func restoreCorrupt(in directory: String, disk: any Disk) async -> [MetadataError] {
-        var mended: [MetadataError] = []
+        var repaired: [MetadataError] = []
         for copy in (try? await disk.list(directory)) ?? [] where copy.hasSuffix(".copy") {
             guard let file = try? await disk.open("\(directory)/\(copy)", .read) else { continue }
             let magic: UInt32 = ((try? await file.read(4, at: 0)) ?? []).reduce(0) { $0 << 8 | UInt32($1) }
@@ -63,10 +63,10 @@ package struct DurableRecord: Sendable {
             do throws(MetadataError) {
                 _ = try await record.load(record.path)
             } catch {
-                if case .corrupt = error, (try? await record.load()) != nil { mended.append(error) }
+                if case .corrupt = error, (try? await record.load()) != nil { repaired.append(error) }
             }
         }
-        return mended
+        return repaired
     }
 
     private func load(_ path: String) async throws(MetadataError) -> [UInt8]? {
