@@ -17,9 +17,8 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
     func findings(in files: [SourceFile]) throws -> [Finding] {
         let regex = try Regex(pattern)
         var found: [Finding] = []
-        for file in files where applies(to: file.path) && file.text.contains(needle) {
-            for (index, line) in file.codeLines.enumerated() where line.contains(needle) {
-                guard line.contains(regex) else { continue }
+        for file in files where applies(to: file.path) {
+            for (index, line) in file.codeLines(containing: [needle]) where line.contains(regex) {
                 let code = line.drop { $0 == " " }
                 found.append(Finding(path: file.path, line: index + 1, words: "\(code) — \(instead)"))
             }

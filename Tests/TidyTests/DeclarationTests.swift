@@ -8,17 +8,17 @@ import Testing
     static let largerTypes = ["StatementParser": 2_400]
 
     /// Declared for a library or the compiler, which use them without naming them here.
-    static let usedImplicitly: Set<Substring> = [
+    static let usedImplicitly: Set<String> = [
         "Program", "insecurePasswordWithoutWarning", "metadataProvider", "OutboundOut", "InboundOut",
         "handleScheduledCallback", "allKeys",
     ]
 
-    private static let modifiers: Set<Substring> = [
+    private static let modifiers: Set<String> = [
         "public", "package", "internal", "private", "fileprivate", "final", "indirect", "static", "mutating",
         "nonmutating", "consuming", "borrowing", "lazy", "weak", "unowned", "nonisolated", "set",
     ]
-    private static let typeKeywords: Set<Substring> = ["class", "struct", "enum", "actor", "extension"]
-    private static let keywords: Set<Substring> = [
+    private static let typeKeywords: Set<String> = ["class", "struct", "enum", "actor", "extension"]
+    private static let keywords: Set<String> = [
         "class", "struct", "enum", "actor", "protocol", "typealias", "func", "var", "let",
     ]
 
@@ -56,7 +56,7 @@ import Testing
                 } else if let type {
                     if line.utf8.contains(where: { $0 != 0x20 }) { sizes[type, default: (0, file.path)].count += 1 }
                 } else if !line.hasSuffix("}"), let found = declaration(line), typeKeywords.contains(found.keyword) {
-                    type = String(found.name)
+                    type = found.name
                 }
             }
         }
@@ -65,15 +65,21 @@ import Testing
 
     /// Declarations whose name stands nowhere else. Public ones are there for other packages.
     private static func unused(in files: [SourceFile], usedBy users: [SourceFile]) -> [Finding] {
-        var counts: [Substring: Int] = [:]
-        for line in users.lazy.flatMap(\.lines) where !line.utf8.drop(while: { $0 == 0x20 }).starts(with: "//".utf8) {
-            for word in words(line) { counts[word, default: 0] += 1 }
+        var uses: [String: (count: Int, path: String, index: Int)] = [:]
+        for file in users {
+            let comments = Set(
+                file.lines(containing: ["//"]).filter { $0.line.utf8.drop { $0 == 0x20 }.starts(with: "//".utf8) }
+                    .map(\.index))
+            for (index, line) in file.lines.enumerated() where !comments.contains(index) {
+                for word in TextSearch.words(in: line) { uses[word, default: (0, file.path, index)].count += 1 }
+            }
         }
+        let singleUses = Dictionary(grouping: uses.values.filter { $0.count == 1 }, by: \.path)
         var findings: [Finding] = []
         for file in files {
-            for (index, line) in file.codeLines.enumerated() {
-                guard let found = declaration(line), keywords.contains(found.keyword), !found.isPublic,
-                    counts[found.name] == 1, !usedImplicitly.contains(found.name)
+            for index in Set(singleUses[file.path, default: []].map(\.index)).sorted() {
+                guard let found = declaration(file.codeLines[index]), keywords.contains(found.keyword), !found.isPublic,
+                    uses[found.name]?.count == 1, !usedImplicitly.contains(found.name)
                 else { continue }
                 findings.append(Finding(path: file.path, line: index + 1, words: "nothing uses \(found.name)"))
             }
@@ -82,15 +88,11 @@ import Testing
     }
 
     /// The first two words of a line behind its attributes and modifiers.
-    private static func declaration(_ line: Substring) -> (keyword: Substring, name: Substring, isPublic: Bool)? {
+    private static func declaration(_ line: Substring) -> (keyword: String, name: String, isPublic: Bool)? {
         let all = line.utf8.split(separator: 0x20).drop { $0.first == UInt8(ascii: "@") }.prefix(6)
-            .flatMap { words(Substring($0)) }
+            .flatMap { TextSearch.words(in: Substring($0)) }
         let rest = all.drop(while: modifiers.contains)
         guard let keyword = rest.first, let name = rest.dropFirst().first else { return nil }
         return (keyword, name, all.first == "public")
-    }
-
-    private static func words(_ line: Substring) -> [Substring] {
-        line.utf8.split { !((48...57).contains($0) || (97...122).contains($0 | 0x20) || $0 == 95) }.map(Substring.init)
     }
 }

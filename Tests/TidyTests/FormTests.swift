@@ -38,12 +38,13 @@ import Testing
     }
 
     @Test func typesAreNamedForWhatTheyAre() throws {
+        let keywords: [String] = ["struct", "class", "enum", "actor", "protocol", "typealias"]
         let type = try Regex(
-            #"\b(struct|class|enum|actor|protocol|typealias)\s+"#
-                + #"(\w*(Manager|Helper|Helpers|Util|Utils|Impl|Base|Info|Data))\b"#)
+            #"\b(\#(keywords.joined(separator: "|")))\s+(\w*(Manager|Helper|Helpers|Util|Utils|Impl|Base|Info|Data))\b"#
+        )
         var findings: [Finding] = []
         for file in SourceTree.swift where file.path.hasPrefix("Sources/") {
-            for (index, line) in file.codeLines.enumerated() {
+            for (index, line) in file.codeLines(containing: keywords) {
                 guard let match = line.firstMatch(of: type), let name = match.output[2].substring else { continue }
                 findings.append(Finding(path: file.path, line: index + 1, words: "\(name) does not say what it is"))
             }
@@ -62,10 +63,11 @@ import Testing
     }
 
     @Test func nothingIsLeftForLater() throws {
-        let mark = try Regex(#"\b(TODO|FIXME|XXX)\b"#)
+        let marks: [String] = ["TODO", "FIXME", "XXX"]
+        let mark = try Regex(#"\b(\#(marks.joined(separator: "|")))\b"#)
         var findings: [Finding] = []
         for file in SourceTree.all where file.path != "Tests/TidyTests/FormTests.swift" {
-            for (index, line) in file.lines.enumerated() where line.contains(mark) {
+            for (index, line) in file.lines(containing: marks) where line.contains(mark) {
                 findings.append(Finding(path: file.path, line: index + 1, words: "do it, or open an issue"))
             }
         }
@@ -74,9 +76,10 @@ import Testing
 
     @Test func noPathOfSomeMachineIsWrittenDown() throws {
         let path = try Regex(#"(^|[^\w./*])/((work|root|opt)/\w|(home|Users)/\w+/)"#)
+        let needles: [String] = ["/work/", "/root/", "/opt/", "/home/", "/Users/"]
         var findings: [Finding] = []
         for file in SourceTree.all where file.path != "Tests/TidyTests/FormTests.swift" {
-            for (index, line) in file.lines.enumerated() where line.contains("/") && line.contains(path) {
+            for (index, line) in file.lines(containing: needles) where line.contains(path) {
                 findings.append(Finding(path: file.path, line: index + 1, words: String(line)))
             }
         }
@@ -96,15 +99,19 @@ enum FunctionLengths {
         let lineCount: Int
     }
 
+    private static let keywords: [String] = ["func", "init", "deinit", "subscript"]
+    private static let modifiers: Set<Substring> = [
+        "public", "package", "internal", "private", "fileprivate", "static", "class", "mutating", "nonmutating",
+        "consuming", "borrowing", "override", "final", "required", "convenience", "isolated", "nonisolated",
+        "indirect", "infix", "prefix", "postfix",
+    ]
+
     static func of(_ file: SourceFile) -> [Function] {
         let lines = file.codeLines
         var functions: [Function] = []
-        for (index, line) in lines.enumerated() where startsFunction(line) {
-            let indentation = line.prefix { $0 == " " }
-            let end = lines[index...].firstIndex { other in
-                other.hasPrefix(indentation + "}")
-            }
-            guard let end else { continue }
+        for (index, line) in file.codeLines(containing: keywords) where startsFunction(line) {
+            let closing = String(repeating: " ", count: line.utf8.prefix { $0 == 0x20 }.count) + "}"
+            guard let end = lines[index...].firstIndex(where: { $0.hasPrefix(closing) }) else { continue }
             functions.append(Function(line: index + 1, lineCount: end - index + 1))
         }
         return functions
@@ -112,17 +119,11 @@ enum FunctionLengths {
 
     /// Whether a line begins a function that has a body of several lines.
     private static func startsFunction(_ line: Substring) -> Bool {
-        let words = line.split { " (<?".contains($0) }
-        guard let place = words.firstIndex(where: { ["func", "init", "deinit", "subscript"].contains($0) }) else {
-            return false
-        }
-        let modifiers: Set<Substring> = [
-            "public", "package", "internal", "private", "fileprivate", "static", "class", "mutating", "nonmutating",
-            "consuming", "borrowing", "override", "final", "required", "convenience", "isolated", "nonisolated",
-            "indirect", "infix", "prefix", "postfix",
-        ]
-        let isDeclared: Bool = words[..<place].allSatisfy { modifiers.contains($0) || $0.hasPrefix("@") }
         // A body that opens and closes on the line is short; a signature without a brace goes on below.
-        return isDeclared && !line.hasSuffix("}")
+        guard !line.hasSuffix("}") else { return false }
+        // The separators are the space, `(`, `<` and `?`.
+        let words = line.utf8.split { $0 == 0x20 || $0 == 0x28 || $0 == 0x3C || $0 == 0x3F }.lazy.map(Substring.init)
+        guard let first = words.first(where: { !modifiers.contains($0) && !$0.hasPrefix("@") }) else { return false }
+        return keywords.contains(String(first))
     }
 }

@@ -27,9 +27,9 @@ import Testing
     ]
 
     /// The words of each phrase and its term, by the first word.
-    private static let phrases: [Substring: [(words: [Substring], term: String)]] = Dictionary(
+    private static let phrases: [String: [(words: [String], term: String)]] = Dictionary(
         grouping: replacements.flatMap { entry in
-            entry.phrases.map { (words: $0.split(separator: " "), term: entry.term) }
+            entry.phrases.map { (words: words(in: $0), term: entry.term) }
         }, by: { $0.words[0] })
 
     @Test func theManualAndTheWebPagesUseStandardTerms() {
@@ -66,21 +66,29 @@ import Testing
 
     /// A comment without the identifiers that it quotes in backticks.
     private static func prose(_ comment: String) -> String {
+        guard !TextSearch.indicesOfLines(in: comment, containing: ["`"]).isEmpty else { return comment }
         let parts = comment.utf8.split(separator: UInt8(ascii: "`"), omittingEmptySubsequences: false)
         return stride(from: 0, to: parts.count, by: 2).map { String(Substring(parts[$0])) }.joined(separator: " _ ")
     }
 
+    /// An underscore joins words, so that names of metrics and settings pass.
+    private static func words(in text: String) -> [String] {
+        let isASCII: Bool = text.utf8.count == text.utf16.count
+        return isASCII
+            ? TextSearch.words(in: text[...])
+            : text.split { !$0.isLetter && !$0.isNumber && $0 != "_" }.map(String.init)
+    }
+
     private static func findings(in file: SourceFile) -> [Finding] {
         let texts: [(line: Int, text: String)] =
-            file.isSwift
-            ? CodeMask.literals(of: file.text) + CodeMask.comments(of: file.text).map { ($0.line, prose($0.text)) }
-            : file.lines.enumerated().map { ($0.offset + 1, String($0.element)) }
+            file.mask.map { $0.literals + $0.comments.map { ($0.line, prose($0.text)) } }
+            ?? file.lines.enumerated().map { ($0.offset + 1, String($0.element)) }
         var found: [Finding] = []
         for (line, text) in texts {
-            // An underscore joins words, so that names of metrics and settings pass.
-            let words: [Substring] = text.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }
+            let words: [String] = words(in: text.lowercased())
             for (index, word) in words.enumerated() {
-                for phrase in phrases[word] ?? [] where words[index...].starts(with: phrase.words) {
+                guard let candidates = phrases[word] else { continue }
+                for phrase in candidates where words[index...].starts(with: phrase.words) {
                     let advice = "\(phrase.words.joined(separator: " ")) — write: \(phrase.term)"
                     found.append(Finding(path: file.path, line: line, words: advice))
                 }

@@ -6,17 +6,29 @@ struct SourceFile: Sendable {
     let path: String
     let text: String
     let lines: [Substring]
+    /// Nil for other files than Swift's.
+    let mask: CodeMask?
     /// The lines with comments and the contents of string literals blanked, for rules about code. Empty for other files
     /// than Swift's.
     let codeLines: [Substring]
+    private let code: String
 
     init(path: String, text: String) {
         self.path = path
         self.text = text
-        self.lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-        self.codeLines =
-            path.hasSuffix(".swift")
-            ? CodeMask.code(of: text).split(separator: "\n", omittingEmptySubsequences: false) : []
+        self.lines = TextSearch.lines(of: text)
+        self.mask = path.hasSuffix(".swift") ? CodeMask(text) : nil
+        self.code = mask?.code ?? ""
+        self.codeLines = mask == nil ? [] : TextSearch.lines(of: code)
+    }
+
+    /// The lines that contain one of `needles`, with their indices. This is much faster than a test of every line.
+    func lines(containing needles: [String]) -> [(index: Int, line: Substring)] {
+        TextSearch.indicesOfLines(in: text, containing: needles).map { ($0, lines[$0]) }
+    }
+
+    func codeLines(containing needles: [String]) -> [(index: Int, line: Substring)] {
+        TextSearch.indicesOfLines(in: code, containing: needles).map { ($0, codeLines[$0]) }
     }
 
     var isSwift: Bool { path.hasSuffix(".swift") }
@@ -77,8 +89,8 @@ enum SourceTree {
 
     /// Nil for what is not text.
     private static func read(_ path: String) -> SourceFile? {
-        guard let contents = try? Data(contentsOf: root.appending(path: path)), !contents.contains(0),
-            let text = String(validating: contents, as: UTF8.self)
+        guard let contents = try? Data(contentsOf: root.appending(path: path)),
+            let text = String(validating: [UInt8](contents), as: UTF8.self), strlen(text) == contents.count
         else { return nil }
         return SourceFile(path: path, text: text)
     }
