@@ -75,7 +75,8 @@ let groups: [String: [String]] = [
     "Distributed": ["Coordination", "AntiEntropy", "Views", "ChangeFeeds"],
     "Execution": ["JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
-        "AdminProtocol", "Archiving", "Backup", "NodeCore", "NativeTransport", "NodeMetrics", "LiveImport",
+        "AdminProtocol", "Archiving", "Backup", "NodeRuntime", "NodeCore", "NativeTransport", "NodeMetrics",
+        "LiveImport",
         "AdminService", "Server", "EndToEnd",
     ],
     "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "SimulatedHost"],
@@ -195,18 +196,27 @@ let layers: [Target] = [
             "Definitions", "CassandraFiles", "Query", "CQL", "Cluster", "Storage", "Environment", "DataModel",
             "Primitives",
         ]),
+    // What a node runs for each request or message.
+    layer(
+        "NodeRuntime",
+        imports: [
+            "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster", "Environment",
+            "DataModel", "Primitives", logging,
+        ]),
     // One node: its core, its CQL and admin ports, and Server, which assembles them.
     layer(
         "NodeCore",
         imports: [
-            "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster",
+            "NodeRuntime", "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage",
+            "Cluster",
             "Environment",
             "Backup", "Views", "ChangeFeeds", "DataModel", "Primitives", logging,
-        ]),
+        ], unoptimised),
     layer(
         "NativeTransport",
         imports: [
-            "NodeCore", "Query", "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives",
+            "NodeRuntime", "NodeCore", "Query", "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel",
+            "Primitives",
             logging,
         ]),
     // Formats metrics and keeps their history.
@@ -216,17 +226,19 @@ let layers: [Target] = [
     layer(
         "LiveImport",
         imports: [
-            "NodeCore", "SSTableTools", "Definitions", "Query", "Backup", "AdminProtocol", "Views", "AntiEntropy",
+            "NodeRuntime", "NodeCore", "SSTableTools", "Definitions", "Query", "Backup", "AdminProtocol", "Views",
+            "AntiEntropy",
             "Coordination", "CassandraFiles", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives",
         ]),
     layer(
         "AdminService",
         imports: [
-            "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles", "Query",
+            "NodeRuntime", "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles",
+            "Query",
             "AdminProtocol", "AntiEntropy", "CQL", "Coordination",
             "Backup", "Views", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
         ], unoptimised),
-    layer("Server", imports: ["NativeTransport", "AdminService", "NodeCore", "Environment"]),
+    layer("Server", imports: ["NodeRuntime", "NativeTransport", "AdminService", "NodeCore", "Environment"]),
     // The CQL driver.
     layer("Driver", imports: ["CQL", "Environment", "DataModel", "Primitives"]),
     // Hosts.
@@ -251,7 +263,8 @@ let layers: [Target] = [
     layer(
         "MartletEmbedded",
         imports: [
-            "MartletClient", "Server", "NodeCore", "PasswordHost", "SystemHost", "Driver", "Environment", "Primitives",
+            "NodeRuntime", "MartletClient", "Server", "NodeCore", "PasswordHost", "SystemHost", "Driver", "Environment",
+            "Primitives",
             logging,
         ], unoptimised),
     // Optimised in debug builds too, where the tests would spend a quarter of their time in it.
@@ -259,7 +272,8 @@ let layers: [Target] = [
     layer(
         "Simulation",
         imports: [
-            "Server", "NodeCore", "Driver", "SimulatedHost", "Storage", "Cluster", "CQL", "Environment", "DataModel",
+            "NodeRuntime", "Server", "NodeCore", "Driver", "SimulatedHost", "Storage", "Cluster", "CQL", "Environment",
+            "DataModel",
             "Primitives", "AdminProtocol",
         ]),
     // CQL's data semantics in plain code. It imports nothing, so that it cannot share a bug with the engine.
@@ -291,11 +305,12 @@ let layers: [Target] = [
     program(
         "martlet",
         imports: [
-            "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench",
+            "NodeRuntime", "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore",
+            "Driver", "Bench",
             "Shell", "Nodetool",
             "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport", "KafkaHost", "CQL",
             "YAML", "Environment", "Primitives", arguments, logging,
-        ] + (omitsTLS ? [] : ["TLSHost"]), omitsTLS ? [.define("WITHOUT_TLS")] : []),
+        ] + (omitsTLS ? [] : ["TLSHost"]), unoptimised + (omitsTLS ? [.define("WITHOUT_TLS")] : [])),
     // Simulates whole clusters from a seed. It is not shipped.
     program("martlet-simulate", imports: ["Simulation", "Differential", "SystemHost", "Environment", arguments]),
 ]
@@ -370,7 +385,8 @@ let testTargets: [Target] = [
     tests(
         "ServerTests",
         imports: [
-            "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService", "AdminProtocol",
+            "NodeRuntime", "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService",
+            "AdminProtocol",
             "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
             "NativeTransport", "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel",
             "Primitives", logging,
@@ -391,7 +407,8 @@ let testTargets: [Target] = [
     tests(
         "TLSHostTests",
         imports: [
-            "TLSHost", "SystemHost", "Server", "NodeCore", "Nodetool", "Driver", "Cluster", "CQL", "Environment",
+            "NodeRuntime", "TLSHost", "SystemHost", "Server", "NodeCore", "Nodetool", "Driver", "Cluster", "CQL",
+            "Environment",
             "DataModel", "Primitives",
         ] + security,
         excluding: ["Resources"]),

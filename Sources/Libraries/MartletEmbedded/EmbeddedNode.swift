@@ -3,6 +3,7 @@ public import Environment
 public import Logging
 import MartletClient
 import NodeCore
+import NodeRuntime
 import PasswordHost
 import Server
 import Synchronization

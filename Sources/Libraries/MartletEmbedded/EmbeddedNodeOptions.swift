@@ -1,5 +1,6 @@
 import Environment
 import NodeCore
+import NodeRuntime
 
 /// Which ports an embedded node opens, and how else it differs from the defaults.
 public struct EmbeddedNodeOptions: Sendable {

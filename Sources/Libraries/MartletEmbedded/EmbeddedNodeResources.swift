@@ -1,6 +1,7 @@
 import Environment
 import MartletClient
 import NodeCore
+import NodeRuntime
 import SystemHost
 
 /// The resources of one embedded node: threads, a directory, and a network that it shares with its sessions.

@@ -1,5 +1,6 @@
 import AdminProtocol
-package import NodeCore
+import NodeCore
+package import NodeRuntime
 
 /// The users of the admin port, from the file named by `admin_password_file`.
 package struct AdminAccess: Sendable {

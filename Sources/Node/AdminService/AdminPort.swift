@@ -4,6 +4,7 @@ package import Coordination
 package import Environment
 package import Logging
 package import NodeCore
+package import NodeRuntime
 package import Query
 
 /// The admin port. It opens before the node starts and closes after the node stops.

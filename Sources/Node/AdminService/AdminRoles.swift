@@ -3,7 +3,8 @@ import CQL
 import Coordination
 import DataModel
 import Environment
-package import NodeCore
+import NodeCore
+package import NodeRuntime
 import Primitives
 import Query
 import Synchronization

@@ -1,6 +1,7 @@
 package import Environment
 package import Logging
 import NodeCore
+import NodeRuntime
 import SSTableTools
 
 /// Warns at startup about SSTables in the data directory that the node does not load. It changes no files.

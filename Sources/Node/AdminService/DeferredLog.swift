@@ -1,5 +1,6 @@
 import Environment
 import NodeCore
+import NodeRuntime
 import Synchronization
 
 /// The node's log once the node has started, and a silent one until then.

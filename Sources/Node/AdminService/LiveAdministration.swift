@@ -4,6 +4,7 @@ import DataModel
 import Definitions
 import Environment
 import NodeCore
+import NodeRuntime
 import Query
 import Storage
 

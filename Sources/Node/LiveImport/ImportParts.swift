@@ -5,6 +5,7 @@ package import Coordination
 package import DataModel
 package import Environment
 package import NodeCore
+package import NodeRuntime
 package import Primitives
 package import Query
 package import Storage

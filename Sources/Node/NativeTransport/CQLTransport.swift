@@ -1,6 +1,7 @@
 package import Environment
 import Logging
 package import NodeCore
+package import NodeRuntime
 
 /// The CQL native protocol as a node's transport: the sessions of all shards, and their listener.
 package struct CQLTransport: ClientTransport {

@@ -2,6 +2,7 @@ import AdminService
 package import Environment
 import NativeTransport
 package import NodeCore
+package import NodeRuntime
 
 extension Node {
     /// Starts a node with the native transport and the admin server. Returns once clients can connect.

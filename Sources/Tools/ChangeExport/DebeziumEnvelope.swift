@@ -20,6 +20,10 @@ package struct DebeziumEnvelope: Sendable {
         eventMember = partitionKey == ["event"] ? "$event" : "event"
     }
 
+    package func messages(for changes: [FeedRow], nowMilliseconds: Int64) -> [Message] {
+        changes.flatMap { messages(for: $0, nowMilliseconds: nowMilliseconds) }
+    }
+
     package func messages(for change: FeedRow, nowMilliseconds: Int64) -> [Message] {
         let operation: String = JSONValue.quoted(change.operation.rawValue)
         // A compacted topic rejects messages without a key.

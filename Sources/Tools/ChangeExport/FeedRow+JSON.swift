@@ -2,6 +2,8 @@ import DataModel
 package import Driver
 
 extension FeedRow {
+    package static func jsonLines(_ changes: [FeedRow]) -> String { changes.map(\.jsonLine).joined() }
+
     /// One line of JSON with the columns of the feed. Columns that are null are omitted.
     package var jsonLine: String {
         let time: String? = timeMilliseconds.map { JSONValue.quoted(TimestampText.text($0)) }

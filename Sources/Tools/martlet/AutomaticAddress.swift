@@ -1,5 +1,6 @@
 import Environment
 import NodeCore
+import NodeRuntime
 import SystemHost
 
 /// Resolves the value `auto` in address settings.

@@ -10,7 +10,7 @@ struct OutputSink: ChangeSink {
     struct Closed: Error {}
 
     func deliver(_ changes: [FeedRow]) throws {
-        var text: String = changes.map(\.jsonLine).joined()
+        var text: String = FeedRow.jsonLines(changes)
         let isOpen: Bool = try text.withUTF8 { try Terminal.writeChecked(UnsafeRawBufferPointer($0), to: .output) }
         if !isOpen { throw Closed() }
     }
@@ -24,6 +24,6 @@ struct KafkaSink: ChangeSink {
 
     func deliver(_ changes: [FeedRow]) async throws {
         let now: Int64 = time.wallMicroseconds / 1_000
-        try await producer.send(changes.flatMap { envelope.messages(for: $0, nowMilliseconds: now) })
+        try await producer.send(envelope.messages(for: changes, nowMilliseconds: now))
     }
 }

@@ -1,4 +1,5 @@
 import NodeCore
+import NodeRuntime
 import Primitives
 import SystemHost
 import YAML

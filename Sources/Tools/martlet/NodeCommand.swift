@@ -2,6 +2,7 @@ import ArgumentParser
 import Environment
 import Logging
 import NodeCore
+import NodeRuntime
 import PasswordHost
 import S3Host
 import Server

@@ -1,4 +1,5 @@
 import NodeCore
+import NodeRuntime
 import SystemHost
 
 /// Writes a node's log to a file or to standard error.

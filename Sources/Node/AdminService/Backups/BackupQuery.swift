@@ -2,6 +2,7 @@ import AdminProtocol
 import CQL
 import DataModel
 import NodeCore
+import NodeRuntime
 
 /// Parses the query of an admin request as a backup statement. Unconsumed parameters become its options, so none is
 /// ignored.

@@ -4,6 +4,7 @@ import Environment
 import Logging
 import NodeCore
 import NodeMetrics
+import NodeRuntime
 import Primitives
 import Query
 import Storage

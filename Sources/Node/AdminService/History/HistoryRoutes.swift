@@ -5,6 +5,7 @@ import Environment
 import Logging
 import NodeCore
 import NodeMetrics
+import NodeRuntime
 import Primitives
 
 /// `GET /history`: the metric history of all nodes, collected through internode messages.

@@ -6,6 +6,7 @@ import DataModel
 import Environment
 import NodeCore
 import NodeMetrics
+import NodeRuntime
 import Primitives
 import Query
 import Storage

@@ -4,6 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 import Primitives
 
 /// Reports and controls hinted handoff.

@@ -2,6 +2,7 @@ import AdminProtocol
 import Cluster
 import DataModel
 import NodeCore
+import NodeRuntime
 import Primitives
 import Views
 

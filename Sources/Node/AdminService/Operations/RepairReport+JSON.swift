@@ -3,6 +3,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 import NodeCore
+import NodeRuntime
 import Primitives
 
 extension RepairReport {

@@ -2,6 +2,7 @@ import AdminProtocol
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 import Primitives
 import Query
 import Storage

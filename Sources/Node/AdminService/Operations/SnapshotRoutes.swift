@@ -3,6 +3,7 @@ import DataModel
 import Environment
 import Logging
 import NodeCore
+import NodeRuntime
 import Primitives
 import Query
 import Storage

@@ -2,6 +2,7 @@ import AdminProtocol
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 
 /// Enables and disables audit logging. Changes last until the node restarts.
 struct AuditRoutes: AdminAuditing {

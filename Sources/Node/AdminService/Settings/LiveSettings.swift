@@ -3,6 +3,7 @@ import AntiEntropy
 import Coordination
 import Environment
 import NodeCore
+import NodeRuntime
 import Query
 import Storage
 import Synchronization

@@ -6,6 +6,7 @@ import DataModel
 import Environment
 import NodeCore
 import NodeMetrics
+import NodeRuntime
 import Query
 
 /// Computes how much of each table has been verified as consistent across replicas.

@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 import Primitives
 import Query
 import Storage

@@ -4,6 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 import Query
 import Synchronization
 

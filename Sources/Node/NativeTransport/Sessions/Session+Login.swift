@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Logging
 import NodeCore
+import NodeRuntime
 import Query
 
 /// The login exchange.

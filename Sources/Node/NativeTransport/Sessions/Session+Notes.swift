@@ -2,6 +2,7 @@ import CQL
 import Coordination
 import Environment
 import NodeCore
+import NodeRuntime
 import Query
 
 /// Slow request records and server-pushed events.

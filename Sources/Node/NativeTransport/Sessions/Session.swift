@@ -3,7 +3,8 @@ import Coordination
 import DataModel
 package import Environment
 import Logging
-package import NodeCore
+import NodeCore
+package import NodeRuntime
 import Primitives
 import Query
 

@@ -1,7 +1,8 @@
 package import CQL
 package import Environment
 package import Logging
-package import NodeCore
+import NodeCore
+package import NodeRuntime
 import Primitives
 package import Query
 import Synchronization

@@ -1,5 +1,6 @@
 import DataModel
 import Environment
+import NodeRuntime
 import Query
 
 /// Applies each new version of the access rules to existing sessions and to new logins.

@@ -1,6 +1,7 @@
 import Cluster
 import Environment
 import Logging
+import NodeRuntime
 import Query
 
 extension NodeStart {

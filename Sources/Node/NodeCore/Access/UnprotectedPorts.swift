@@ -1,5 +1,6 @@
 import Cluster
 package import Environment
+import NodeRuntime
 
 /// The ways in which a node's ports are open to unauthenticated access or eavesdropping.
 package struct UnprotectedPorts {

@@ -1,5 +1,6 @@
 package import CQL
 package import Environment
+package import NodeRuntime
 package import Query
 
 /// Carries client requests to a node. The node starts it, notifies it of changes and stops it.

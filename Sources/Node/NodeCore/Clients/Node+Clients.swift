@@ -1,4 +1,5 @@
 import Environment
+import NodeRuntime
 import Query
 
 extension Node.Parts {

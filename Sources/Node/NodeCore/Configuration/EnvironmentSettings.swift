@@ -1,3 +1,4 @@
+package import NodeRuntime
 import Primitives
 
 /// Reads settings from environment variables, as is usual in containers.

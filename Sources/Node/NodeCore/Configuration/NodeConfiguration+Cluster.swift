@@ -3,6 +3,7 @@ package import CQL
 package import Cluster
 package import Coordination
 package import Environment
+import NodeRuntime
 
 /// The settings for communication with other nodes.
 extension NodeConfiguration {

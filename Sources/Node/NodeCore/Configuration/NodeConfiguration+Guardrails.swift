@@ -1,3 +1,4 @@
+package import NodeRuntime
 package import Query
 
 extension NodeConfiguration {

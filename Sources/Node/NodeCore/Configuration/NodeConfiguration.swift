@@ -1,6 +1,7 @@
 import CQL
 package import Cluster
 package import Definitions
+package import NodeRuntime
 package import Query
 package import Storage
 

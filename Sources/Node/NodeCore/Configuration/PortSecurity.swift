@@ -2,6 +2,7 @@ import Cluster
 package import DataModel
 package import Environment
 package import Logging
+package import NodeRuntime
 
 /// Builds the TLS context of each port from the configured files, and reports problems as configuration errors.
 package struct PortSecurity {

@@ -69,27 +69,6 @@ package class Setting: Hashable, @unchecked Sendable {
     }
 }
 
-/// Why a configuration cannot be used.
-package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConvertible {
-    package let description: String
-    /// Whether settings contradict each other, so that a restart cannot help.
-    package private(set) var isPermanent: Bool = false
-
-    package init(_ description: String) {
-        self.description = description
-    }
-
-    static func permanent(_ description: String) -> ConfigurationError {
-        var error = ConfigurationError(description)
-        error.isPermanent = true
-        return error
-    }
-
-    package static func == (left: ConfigurationError, right: ConfigurationError) -> Bool {
-        left.description == right.description
-    }
-}
-
 /// Parses the text of setting values.
 package enum SettingText {
     /// Parses a YAML boolean, ignoring case.

@@ -1,3 +1,5 @@
+package import NodeRuntime
+
 /// The settings for authentication and authorization.
 extension Settings {
     static let access: [Setting] = [
@@ -80,24 +82,6 @@ extension Setting {
     package static let resetSuperuser: SettingKey<String> = .text(
         "reset_superuser", default: "",
         meaning: "A role that is made a superuser with the initial password at startup, to recover lost access.")
-}
-
-/// How clients are authenticated and authorized.
-package struct AccessOptions: Sendable, Equatable {
-    package enum Method: String, Sendable {
-        case certificate = "MutualTls"
-        case password = "Password"
-    }
-
-    /// The authentication methods in order of preference; empty if authentication is disabled.
-    package var methods: [Method] = []
-    /// Whether permissions are enforced.
-    package var enforcesPermissions = false
-    package var limitsDatacenters = true
-    package var limitsNetworks = true
-    package var validity: Duration = .seconds(600)
-
-    package init() {}
 }
 
 extension NodeConfiguration {

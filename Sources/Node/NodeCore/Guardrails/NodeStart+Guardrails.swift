@@ -1,7 +1,7 @@
 import Environment
 import Logging
+import NodeRuntime
 import Query
-import Synchronization
 
 extension NodeStart {
     /// Logs violations, and starts checking the guardrails that are not tied to a request.
@@ -16,25 +16,5 @@ extension NodeStart {
             for work in works { work.cancel() }
             for work in works { await work.wait() }
         }
-    }
-}
-
-/// Logs guardrail violations, rate-limited separately for each guardrail's warnings and failures.
-private final class GuardrailLog: Sendable {
-    private let limiters: Mutex<[String: LogLimiter]> = Mutex([:])
-    private let log: Logger
-    private let time: any TimeSource
-
-    init(log: Logger, time: any TimeSource) {
-        self.log = log
-        self.time = time
-    }
-
-    func note(_ violation: GuardrailViolation) {
-        let (key, now): (String, UInt64) = ("\(violation.guardrail) \(violation.isFailure)", time.monotonicNanoseconds)
-        guard let suppressed = limiters.withLock({ $0[key, default: LogLimiter()].admits(now) }) else { return }
-        log.warning(
-            "A guardrail was violated",
-            metadata: ["reason": "\(violation.message.prefix(1_024))", "suppressed": "\(suppressed)"])
     }
 }

@@ -2,6 +2,7 @@ import Cluster
 import DataModel
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 import Storage

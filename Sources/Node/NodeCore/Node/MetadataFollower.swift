@@ -6,6 +6,7 @@ import Coordination
 import DataModel
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 import Storage

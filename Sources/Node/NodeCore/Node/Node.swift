@@ -4,6 +4,7 @@ package import Cluster
 package import Coordination
 package import Environment
 package import Logging
+package import NodeRuntime
 package import Query
 package import Storage
 package import Views

@@ -1,6 +1,7 @@
 package import CQL
 package import Coordination
 package import Environment
+package import NodeRuntime
 package import Query
 
 /// What lets operators observe and control a node. It exists before the node starts and is closed after the node stops.

@@ -1,4 +1,5 @@
 import Backup
+import NodeRuntime
 import Storage
 
 extension NodeStart {

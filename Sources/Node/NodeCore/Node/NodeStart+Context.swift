@@ -4,6 +4,7 @@ import DataModel
 import Definitions
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 

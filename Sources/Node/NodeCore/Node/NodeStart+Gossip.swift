@@ -2,6 +2,7 @@ import Cluster
 import Coordination
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 

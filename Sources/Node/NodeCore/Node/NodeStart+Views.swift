@@ -1,6 +1,7 @@
 import CQL
 import Cluster
 import DataModel
+import NodeRuntime
 import Primitives
 import Query
 package import Views

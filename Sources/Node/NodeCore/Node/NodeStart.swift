@@ -7,6 +7,7 @@ import Coordination
 import DataModel
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 import Storage
@@ -351,13 +352,12 @@ struct NodeStart {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
         }
         let truncations: TruncationTimes = try await openTruncations()
-        let watermarks: RepairWatermarks = repair.watermarks
         let coordination = NodeCoordination(
             NodeCoordination.Parts(
                 host: host, local: id, liveness: liveness, messages: place.messages.service,
                 clock: place.messages.clock, hints: hints, truncations: truncations, batches: SystemTables.batches,
                 missed: repair.missed,
-                repairWatermark: { watermarks.watermark(table: $0, tokens: $1...$1) },
+                repairWatermark: repair.tokenWatermark,
                 stages: [.feed, .views], applied: place.follower.applied, generation: local.generation),
             engine: engine,
             topology: place.metadata.current.map { Topology($0, local: id) } ?? Topology(members: [], local: id),
@@ -368,15 +368,9 @@ struct NodeStart {
         let gossip = GossipLoop(
             local: id, generation: local.generation, host: host, messenger: place.messages.service,
             liveness: liveness, settings: configuration.gossip)
-        let metadata: MetadataLog = place.metadata
         let delivery = HintDelivery(
             store: hints, host: host, messenger: place.messages.service, liveness: liveness,
-            tableExists: { table in
-                metadata.current?.schema.sortedKeyspaces.contains { $0.tables.values.contains { $0.id == table } }
-                    ?? true
-            }, truncatedAt: { truncations.time(of: $0) }, ticket: coordination.replica.hintTicket,
-            missed: repair.missed, clock: coordination.parts.clock.data
-        )
+            metadata: place.metadata, coordination: coordination, missed: repair.missed)
         return DataParts(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
             condition: HealthReporter(gossip, log),

@@ -5,6 +5,7 @@ import Coordination
 import DataModel
 import Environment
 import Logging
+import NodeRuntime
 import Primitives
 import Query
 package import Storage

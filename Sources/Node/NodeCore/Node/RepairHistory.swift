@@ -3,6 +3,7 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import Query
 import Synchronization

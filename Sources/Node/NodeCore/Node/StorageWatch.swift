@@ -2,6 +2,7 @@ import Backup
 import Cluster
 import Environment
 import Logging
+import NodeRuntime
 import Query
 import Storage
 import Synchronization

@@ -2,6 +2,7 @@ import Cluster
 import DataModel
 package import Environment
 package import NodeCore
+import NodeRuntime
 package import Primitives
 import Server
 package import SimulatedHost

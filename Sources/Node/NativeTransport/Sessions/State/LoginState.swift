@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Environment
 import NodeCore
+import NodeRuntime
 import Query
 
 /// The progress of a session's handshake, and the role that it has logged in as.

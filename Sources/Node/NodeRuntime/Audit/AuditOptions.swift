@@ -17,29 +17,19 @@ package struct AuditOptions: Sendable, Equatable {
 
     private static let smallestFileByteLimit = 1 << 20
 
-    /// - Throws: an error that names the key with an invalid value.
-    package init(_ configuration: NodeConfiguration) throws(ConfigurationError) {
-        isEnabled = configuration[.auditEnabled]
-        destination =
-            switch configuration[.auditLogger] {
-            case "NodeLogAuditLogger": .nodeLog
-            case "NoOpAuditLogger": .nowhere
-            default: .files
-            }
-        filter = try AuditFilter(
-            keyspaces: NameFilter(
-                included: configuration[.auditIncludedKeyspaces], excluded: configuration[.auditExcludedKeyspaces]),
-            categories: NameFilter(
-                included: configuration[.auditIncludedCategories].uppercased(),
-                excluded: configuration[.auditExcludedCategories].uppercased()),
-            users: NameFilter(
-                included: configuration[.auditIncludedUsers], excluded: configuration[.auditExcludedUsers]))
-        let directory: String = configuration[.auditLogsDir]
-        self.directory = directory.isEmpty ? configuration.dataDirectory + "/audit" : directory
-        cycle = AuditCycle(rawValue: configuration[.auditRollCycle]) ?? .hourly
-        blocksWhenFull = configuration[.auditBlock]
-        queueByteLimit = configuration[.auditMaxQueueWeight]
-        fileByteLimit = configuration[.auditMaxLogSize]
+    /// - Throws: an error that names the key of an invalid limit.
+    package init(
+        isEnabled: Bool, destination: AuditDestination, filter: AuditFilter, directory: String, cycle: AuditCycle,
+        blocksWhenFull: Bool, queueByteLimit: Int, fileByteLimit: Int
+    ) throws(ConfigurationError) {
+        self.isEnabled = isEnabled
+        self.destination = destination
+        self.filter = filter
+        self.directory = directory
+        self.cycle = cycle
+        self.blocksWhenFull = blocksWhenFull
+        self.queueByteLimit = queueByteLimit
+        self.fileByteLimit = fileByteLimit
         guard queueByteLimit > 0 else {
             throw ConfigurationError("The setting audit_logging_options.max_queue_weight is 0: no entry would be kept.")
         }
@@ -50,7 +40,7 @@ package struct AuditOptions: Sendable, Equatable {
 }
 
 /// How often the audit log rolls over to a new file.
-enum AuditCycle: String, CaseIterable, Sendable {
+package enum AuditCycle: String, CaseIterable, Sendable {
     case minutely = "MINUTELY"
     case hourly = "HOURLY"
     case daily = "DAILY"
@@ -68,12 +58,12 @@ enum AuditCycle: String, CaseIterable, Sendable {
 }
 
 /// Include and exclude lists of names. An empty include list matches every name, and exclusion wins.
-struct NameFilter: Sendable, Equatable {
+package struct NameFilter: Sendable, Equatable {
     let included: Set<String>
     let excluded: Set<String>
 
     /// Takes comma-separated lists of names.
-    init(included: String = "", excluded: String = "") {
+    package init(included: String = "", excluded: String = "") {
         self.included = NameFilter.names(included)
         self.excluded = NameFilter.names(excluded)
     }
@@ -94,7 +84,7 @@ package struct AuditFilter: Sendable, Equatable {
     private let users: NameFilter
 
     /// - Throws: on an unknown category, so that a typo cannot silently drop entries.
-    init(
+    package init(
         keyspaces: NameFilter = NameFilter(), categories: NameFilter = NameFilter(), users: NameFilter = NameFilter()
     ) throws(ConfigurationError) {
         self.keyspaces = keyspaces

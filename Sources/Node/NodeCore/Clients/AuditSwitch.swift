@@ -1,5 +1,6 @@
 import Environment
 import Logging
+package import NodeRuntime
 import Synchronization
 
 /// Enables and disables audit logging, and distributes the current `AuditLog` to all shards.

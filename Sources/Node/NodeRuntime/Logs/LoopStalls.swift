@@ -1,4 +1,4 @@
-import Environment
+package import Environment
 package import Logging
 import Synchronization
 
@@ -39,7 +39,7 @@ package final class LoopStalls: Sendable {
     package init() {}
 
     /// Starts recording the stalls of all loops.
-    func watch(_ host: Host, _ log: Logger) {
+    package func watch(_ host: Host, _ log: Logger) {
         for loop in host.loops {
             let shard: Int = loop.index
             loop.watchStalls { [self] name, duration in

@@ -25,7 +25,7 @@ package final class AuditLog: Sendable {
 
     /// - Parameter node: the name of this node in the entries.
     /// - Throws: if the directory cannot be created or read.
-    init(_ options: AuditOptions, node: String, on host: Host, _ logs: NodeLog) async throws(DiskError) {
+    package init(_ options: AuditOptions, node: String, on host: Host, _ logs: NodeLog) async throws(DiskError) {
         self.options = options
         self.node = node
         self.host = host

@@ -1,9 +1,9 @@
 import AdminProtocol
 import DataModel
-import Environment
-import Logging
-import Primitives
-import Query
+package import Environment
+package import Logging
+package import Primitives
+package import Query
 import Synchronization
 
 /// Exports traces to an OpenTelemetry collector (OTLP over HTTP, with JSON).
@@ -12,7 +12,7 @@ import Synchronization
 ///
 /// Traces that the collector does not accept are dropped, and the loss is logged. Requests never wait for the
 /// collector.
-final class TraceExporter: Sendable {
+package final class TraceExporter: Sendable {
     private static let interval: Duration = .seconds(1)
     /// The maximum number of queued traces.
     private static let queueLimit = 1_000
@@ -35,7 +35,7 @@ final class TraceExporter: Sendable {
     private let host: Host
     private let log: Logger
 
-    init(_ endpoint: TraceEndpoint, hostID: UUID, on host: Host, _ log: Logger) async throws {
+    package init(_ endpoint: TraceEndpoint, hostID: UUID, on host: Host, _ log: Logger) async throws {
         var security: (any TransportSecurity)?
         if endpoint.isEncrypted {
             var wanted = ClientSecurity()
@@ -49,7 +49,7 @@ final class TraceExporter: Sendable {
         self.log = log
     }
 
-    func enqueue(_ story: CompletedTrace) {
+    package func enqueue(_ story: CompletedTrace) {
         let mustBegin: Bool = state.withLock { state in
             if state.waiting.count < TraceExporter.queueLimit {
                 state.waiting.append(story)
@@ -135,7 +135,7 @@ final class TraceExporter: Sendable {
 }
 
 /// The URL of a collector, such as `http://127.0.0.1:4318`, with an optional path.
-struct TraceEndpoint: Sendable, Equatable {
+package struct TraceEndpoint: Sendable, Equatable {
     let isEncrypted: Bool
     let host: String
     let port: UInt16
@@ -145,7 +145,7 @@ struct TraceEndpoint: Sendable, Equatable {
     private static let defaultPort: UInt16 = 4_318
 
     /// - Throws: an error that shows the expected format.
-    init(_ text: String) throws(ConfigurationError) {
+    package init(_ text: String) throws(ConfigurationError) {
         let wrong = ConfigurationError(
             "tracing_endpoint must be a URL such as http://127.0.0.1:4318 or https://collector.example:4318, not \(text)."
         )

@@ -1,8 +1,8 @@
 package import Cluster
 import DataModel
 package import Environment
-import Logging
-import Primitives
+package import Logging
+package import Primitives
 import Synchronization
 
 /// The node's internode messaging: the message service, the clock that messages advance, and the listeners for
@@ -13,7 +13,7 @@ package final class NodeMessages: Sendable {
     package let service: MessageService
     /// The newest format version that this node supports.
     private let known: FormatVersion
-    let clock: HybridClock
+    package let clock: HybridClock
     private let listeners: Listeners
 
     /// The recipients of connection events; unset until those components exist.
@@ -33,7 +33,7 @@ package final class NodeMessages: Sendable {
     }
 
     /// - Parameter address: the listen address; port 0 chooses a free port.
-    init(
+    package init(
         _ settings: MessageSettings, _ local: LocalNode, at address: SocketAddress, _ host: Host, _ log: Logger
     ) {
         let clock = HybridClock(time: host.time)
@@ -70,7 +70,7 @@ package final class NodeMessages: Sendable {
     }
 
     /// - Parameter written: the format version that the cluster writes.
-    func identify(
+    package func identify(
         _ local: LocalNode, at address: SocketAddress, clusterID: UUID, written: FormatVersion = .first
     ) {
         service.setIdentity(

@@ -3,7 +3,7 @@ package import Cluster
 package import Coordination
 package import DataModel
 package import Environment
-import Primitives
+package import Primitives
 import Query
 package import Storage
 import Synchronization
@@ -52,7 +52,9 @@ package final class NodeRepair: Sendable {
     }
 
     /// Loads the repair state persisted by earlier runs.
-    static func open(directory: String, host: Host, local: NodeID, metadata: MetadataLog) async throws -> NodeRepair {
+    package static func open(directory: String, host: Host, local: NodeID, metadata: MetadataLog) async throws
+        -> NodeRepair
+    {
         try await LoopWork("open what is known of repairs", on: host.loops[0], of: host) {
             NodeRepair(
                 await RepairWatermarks.open(directory: directory, disk: host.disk),
@@ -63,7 +65,7 @@ package final class NodeRepair: Sendable {
 
     /// Called if the previous run may have ended with unwritten hints. Their ranges are unknown, so all ranges are
     /// verified ahead of other repairs that are due.
-    func hintsWereLost() {
+    package func hintsWereLost() {
         missed.noteEverything()
         missed.spread(over: present?.tables.map(\.id) ?? [])
     }
@@ -138,7 +140,7 @@ package final class NodeRepair: Sendable {
 
     /// Records the current placement. Called for each placement before the node applies it: a replica that was never
     /// seen as pending would count as having joined without data.
-    func followPlacement() { _ = present }
+    package func followPlacement() { _ = present }
 
     /// Returns all tables that the cluster shares.
     package func tables() -> [RepairTable] { present?.tables ?? [] }
@@ -146,7 +148,7 @@ package final class NodeRepair: Sendable {
     package func topology() -> Topology? { present?.topology }
 
     /// Classifies the consequence of losing a table's writes from the commit log.
-    func logLoss(of id: UUID) -> LogLoss {
+    package func logLoss(of id: UUID) -> LogLoss {
         if id == SystemTables.paxos.id { return .healable }
         if SystemTables.isNodeLocal(id) { return .tolerable }
         guard let known = present, let table = known.tables.first(where: { $0.id == id }) else { return .final }
@@ -198,11 +200,16 @@ package final class NodeRepair: Sendable {
     }
 
     /// The rule that storage consults before it purges a table's tombstones.
-    var purgeRule: PurgeRule {
+    package var purgeRule: PurgeRule {
         { [self] definition in
             let (rule, ranges): (TombstonePurge, ReplicaRanges) = purge(of: definition)
             return rule.start(definition.id, watermarks, in: ranges, nowSeconds: time.wallSeconds)
         }
+    }
+
+    /// Looks up the watermark of one token, as replicas do for hints and Paxos requests.
+    package var tokenWatermark: ReplicaShard.RepairWatermark {
+        { [watermarks] in watermarks.watermark(table: $0, tokens: $1...$1) }
     }
 
     // MARK: Lifecycle

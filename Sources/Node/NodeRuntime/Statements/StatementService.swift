@@ -1,7 +1,7 @@
 package import CQL
 import DataModel
 package import Environment
-import Logging
+package import Logging
 import Primitives
 package import Query
 
@@ -35,22 +35,22 @@ package final class StatementService: @unchecked Sendable {
     private let time: any TimeSource
     private let log: Logger
     /// Nil while auditing is disabled.
-    package internal(set) var audit: AuditLog?
+    package var audit: AuditLog?
     /// The slow request log; nil until the node starts recording slow requests.
     package private(set) var slowRequests: SlowRequests?
     /// The slow request threshold.
     package private(set) var slowNanoseconds: UInt64 = .max
     /// The number of running statements without a session.
-    var sessionlessCount: Int = 0
+    package var sessionlessCount: Int = 0
     /// Incremented while the node drains clients, so that a sessionless statement still logging in does not start.
-    var closingCount: Int = 0
+    package var closingCount: Int = 0
     /// A cache by role, cleared when the access rules change.
     private var logins: [String: Login] = [:]
     private let running: RunningRequests
     private var nextRequest: UInt64 = 0
     private var failures: LogLimiter = LogLimiter()
 
-    init(_ executor: ShardExecutor, _ authenticator: Authenticator, _ log: Logger) {
+    package init(_ executor: ShardExecutor, _ authenticator: Authenticator, _ log: Logger) {
         self.executor = executor
         self.authenticator = authenticator
         self.time = executor.host.time
@@ -88,7 +88,7 @@ package final class StatementService: @unchecked Sendable {
     }
 
     /// Clears the cache after a change to roles or permissions.
-    func forgetLogins() {
+    package func forgetLogins() {
         logins.removeAll()
     }
 
@@ -142,7 +142,7 @@ package final class StatementService: @unchecked Sendable {
     }
 
     /// Makes the reads that are waiting for change feed entries respond now.
-    func endWaits() {
+    package func endWaits() {
         for request in running.byNumber.values { request.cancellation?.endWait() }
     }
 
@@ -161,7 +161,7 @@ package final class StatementService: @unchecked Sendable {
     }
 
     /// Starts recording slow requests. A threshold of 0 disables it.
-    func keepSlow(_ requests: SlowRequests, from threshold: Duration) {
+    package func keepSlow(_ requests: SlowRequests, from threshold: Duration) {
         slowRequests = requests
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max
     }

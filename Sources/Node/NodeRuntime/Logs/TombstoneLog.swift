@@ -1,11 +1,11 @@
 import DataModel
-import Environment
-import Logging
-import Query
+package import Environment
+package import Logging
+package import Query
 import Synchronization
 
 /// Logs reads that scan too many tombstones. Failures and warnings are rate-limited separately.
-final class TombstoneLog: Sendable {
+package final class TombstoneLog: Sendable {
     private struct Limiters {
         var failures = LogLimiter()
         var warnings = LogLimiter()
@@ -15,12 +15,12 @@ final class TombstoneLog: Sendable {
     private let time: any TimeSource
     private let log: Logger
 
-    init(_ log: Logger, _ time: any TimeSource) {
+    package init(_ log: Logger, _ time: any TimeSource) {
         self.log = log
         self.time = time
     }
 
-    func note(_ report: TombstoneReport) {
+    package func note(_ report: TombstoneReport) {
         let now: UInt64 = time.monotonicNanoseconds
         let suppressed: Int? = limiters.withLock {
             report.isFailure ? $0.failures.admits(now) : $0.warnings.admits(now)

@@ -1,11 +1,11 @@
-import DataModel
-import Environment
+package import DataModel
+package import Environment
 import Primitives
-import Query
-import Storage
+package import Query
+package import Storage
 
 /// Reads one SSTable and records the partitions and collections in it that violate a guardrail.
-struct SSTableScan {
+package struct SSTableScan {
     /// Sleeping after each slice of this size limits the scan to 32 MiB/s.
     private static let sliceByteCount: Int = 64 << 10
     private static let pause: Duration = .milliseconds(2)
@@ -23,7 +23,7 @@ struct SSTableScan {
     private var byteCount: Int = 0
     private var tombstoneCount: Int = 0
 
-    init(_ sstable: SSTable, of table: TableDefinition, _ guardrails: NodeGuardrails) {
+    package init(_ sstable: SSTable, of table: TableDefinition, _ guardrails: NodeGuardrails) {
         self.sstable = sstable
         self.table = table
         self.guardrails = guardrails
@@ -36,7 +36,7 @@ struct SSTableScan {
     }
 
     /// False if the SSTable's statistics rule out a violation.
-    var mayFindViolations: Bool {
+    package var mayFindViolations: Bool {
         let statistics: SSTableStatistics = sstable.statistics
         let deletionCount: Int =
             statistics.tombstoneCount + statistics.partitionDeletionCount + statistics.rangeDeletionCount
@@ -44,7 +44,7 @@ struct SSTableScan {
             || deletionCount > settings.largestAllowed(.partitionTombstones)
     }
 
-    mutating func run(_ time: any TimeSource) async throws {
+    package mutating func run(_ time: any TimeSource) async throws {
         let cursor: SSTableCursor = sstable.makeCursor(ReadCommand(partitions: .all), cache: nil)
         var isInPartition: Bool = false
         while true {
