@@ -52,7 +52,7 @@ package struct CassandraStatistics: Sendable, Equatable {
         let start: Int = reader.offset
         let count = Int(try reader.readInt32())
         guard (0...largestHistogram).contains(count) else {
-            throw .invalid(offset: start, what: "a histogram without a proper size")
+            throw .invalid(offset: start, what: "a histogram with an invalid size")
         }
         return count
     }
@@ -75,7 +75,7 @@ enum StatisticsFile {
         var reader = ByteReader(bytes.span.bytes)
         let count = Int(try reader.readInt32())
         guard (0...largestCount).contains(count) else {
-            throw .invalid(offset: 0, what: "a table of contents without a proper size")
+            throw .invalid(offset: 0, what: "a table of contents with an invalid size")
         }
         let isChecked: Bool = form.hasStatisticsChecksums
         let sizeChecksum: UInt32 = isChecked ? try check(&reader, bytes, from: 0, seed: 0) : 0

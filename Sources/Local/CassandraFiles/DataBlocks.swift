@@ -60,7 +60,7 @@ final class DataBlocks {
         let head = PagedIntegerArray(sums, sumsPath, from: 0, width: 4, count: 1)
         let blockByteCount = Int(try await head.number(0))
         guard (1...DataBlocks.largestBlockByteCount).contains(blockByteCount) else {
-            throw .corrupt(path: sumsPath, offset: 0, part: .file, what: "the block size is missing")
+            throw .corrupt(path: sumsPath, offset: 0, part: .file, what: "the block size is invalid")
         }
         self.form = .plain(blockByteCount: blockByteCount, isChecked: true)
         self.numbers = PagedIntegerArray(

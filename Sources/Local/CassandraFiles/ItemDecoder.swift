@@ -102,7 +102,7 @@ struct ItemDecoder: Sendable {
             _ = try bodyReader.readUnsignedVint()  // the length of the previous item
             try fill(&row, flags, &bodyReader)
             guard bodyReader.isAtEnd else {
-                throw .invalid(offset: bodyReader.offset, what: "something after the last column of a row")
+                throw .invalid(offset: bodyReader.offset, what: "trailing bytes after the last column of a row")
             }
         } catch { throw ItemDecoder.errorInBody(error, bodyStart) }
         return .row(row)
@@ -111,7 +111,7 @@ struct ItemDecoder: Sendable {
     /// Converts an error within a complete body. Truncation there is corruption, so reading more would not help.
     private static func errorInBody(_ error: DecodingError, _ start: Int) -> DecodingError {
         if case .truncated(let offset, _) = error {
-            return .invalid(offset: start + offset, what: "a length that leads out of its row")
+            return .invalid(offset: start + offset, what: "a length extends past its row")
         }
         return error.moved(by: start)
     }
@@ -186,7 +186,7 @@ struct ItemDecoder: Sendable {
             _ = try bodyReader.readUnsignedVint()
             if ends { marker.ending = try deletion(&bodyReader) }
             if begins { marker.beginning = try deletion(&bodyReader) }
-            guard bodyReader.isAtEnd else { throw .invalid(offset: bodyReader.offset, what: "something after a range") }
+            guard bodyReader.isAtEnd else { throw .invalid(offset: bodyReader.offset, what: "trailing bytes after a range") }
         } catch { throw ItemDecoder.errorInBody(error, bodyStart) }
         return marker
     }

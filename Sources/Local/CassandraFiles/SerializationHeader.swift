@@ -63,7 +63,7 @@ package struct SerializationHeader: Sendable {
         self.clustering = clustering
         self.statics = try SerializationHeader.columns(&reader)
         self.regulars = try SerializationHeader.columns(&reader)
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "something after the columns") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes after the columns") }
         if form.isCassandra3 { sortColumns() }
     }
 

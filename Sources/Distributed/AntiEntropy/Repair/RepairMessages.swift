@@ -28,7 +28,7 @@ package struct RepairScope: Hashable, Sendable {
         self.table = UUID(high: high, low: try reader.readUInt64())
         let first = Token(try reader.readInt64())
         let last = Token(try reader.readInt64())
-        guard first <= last else { throw .invalid(offset: reader.offset, what: "a run of tokens without any") }
+        guard first <= last else { throw .invalid(offset: reader.offset, what: "an empty token range") }
         self.tokens = first...last
     }
 }
@@ -395,7 +395,7 @@ package struct FetchRequest: Equatable, Sendable {
             for _ in 0..<rowCount {
                 let row: [UInt8] = try reader.readArray(Int(try reader.readUInt32()))
                 guard rows.last.map({ ByteOrder.precedes($0, row) }) ?? true else {
-                    throw .invalid(offset: reader.offset, what: "wanted rows that do not ascend")
+                    throw .invalid(offset: reader.offset, what: "requested rows out of order")
                 }
                 rows.append(row)
             }

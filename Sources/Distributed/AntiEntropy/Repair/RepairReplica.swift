@@ -269,7 +269,7 @@ package final class RepairReplica: Sendable {
         answer.write(node.truncations?.finished(request.table) ?? 0)
         guard let entry = request.entries.first, entry.unitCount == 1,
             let fragment = try await fragment(of: entry, in: request.table, byteLimit: Int(UInt32.max))
-        else { throw DecodingError.invalid(offset: 0, what: "a request for a part of anything but one unit") }
+        else { throw DecodingError.invalid(offset: 0, what: "a partial fetch must name exactly one row or header") }
         Fragments.write(fragment, to: &answer)
         return RepairFetch.part(of: answer.array(), at: offset, byteLimit: fragmentByteLimit)
     }

@@ -69,7 +69,7 @@ package struct RowHashPage: Sendable, Equatable {
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let flags = try reader.readUInt8()
-        guard flags <= 1 else { throw .invalid(offset: 0, what: "unknown flags of a page of hashes") }
+        guard flags <= 1 else { throw .invalid(offset: 0, what: "unknown page flags") }
         self.covered = flags == 1 ? nil : try ReadMark(from: &reader)
         self.partitions = []
         while !reader.isAtEnd {
@@ -79,7 +79,7 @@ package struct RowHashPage: Sendable, Equatable {
             switch try reader.readUInt8() {
             case 0: break
             case 1: partition.head = try UnitHash(from: &reader)
-            default: throw .invalid(offset: reader.offset, what: "unknown flags of a partition's hashes")
+            default: throw .invalid(offset: reader.offset, what: "unknown partition flags")
             }
             let count = Int(try reader.readUInt32())
             try reader.need(count * RowHashPage.smallestRowByteCount)

@@ -26,7 +26,7 @@ package final class PeerLivenessCheck: Sendable {
         let liveness: Liveness = parts.liveness
         parts.messenger.handle(.hears) { [weak self] message in
             guard message.body.count >= 16, let id = UUID(message.body.span.bytes) else {
-                throw Refusal(code: RingMessages.malformedCode, reason: "no id of a node")
+                throw Refusal(code: RingMessages.malformedCode, reason: "an invalid node ID")
             }
             if message.body.count > 16 {
                 let keyspace: String = String(decoding: message.body[16...], as: UTF8.self)

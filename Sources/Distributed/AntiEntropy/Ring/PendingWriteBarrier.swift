@@ -22,7 +22,7 @@ struct PendingWriteBarrier: Sendable {
     func register() {
         messenger.handle(.ringArrival) { message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
-                throw Refusal(code: RingMessages.malformedCode, reason: "no id of a change")
+                throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
             guard let metadata = log.current, let change = metadata.change(id) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")

@@ -41,7 +41,7 @@ package enum RingMessages {
             throw .invalid(offset: 0, what: "an unknown phase of a barrier")
         }
         let epoch: UInt64 = try reader.readUInt64()
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return (phase, epoch)
     }
 
@@ -55,7 +55,7 @@ package enum RingMessages {
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
         let ranges: TokenRanges = try reader.readRingRanges(limit: maximumRangeCount)
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return ranges
     }
 
@@ -79,7 +79,7 @@ package enum RingMessages {
         let count: Int = try reader.readLength()
         guard count <= maximumReasonByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
         let words = String(decoding: try reader.readArray(count), as: UTF8.self)
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return RangeFetchStatus(state: state, held: held, words: words)
     }
 }

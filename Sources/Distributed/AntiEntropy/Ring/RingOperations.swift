@@ -177,7 +177,7 @@ package actor RingOperations {
         parts.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
         parts.messenger.handle(.ringPull) { [confidence, messenger = parts.messenger] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
-                throw Refusal(code: RingMessages.malformedCode, reason: "no id of a change")
+                throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
             if let words = log.current.flatMap(confidence.wait(in:)) {
                 return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, words: words))

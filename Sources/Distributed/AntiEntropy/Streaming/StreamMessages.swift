@@ -104,7 +104,7 @@ extension StreamMessages.Open {
         table = try reader.readUUID()
         pull = try reader.readUUID()
         let byteCount = Int(try reader.readUInt32())
-        guard byteCount <= 1_024 else { throw .invalid(offset: reader.offset, what: "a title too long") }
+        guard byteCount <= 1_024 else { throw .invalid(offset: reader.offset, what: "the title is too long") }
         let bytes: [UInt8] = try reader.readArray(byteCount)
         title = String(decoding: bytes, as: UTF8.self)
         ranges = try reader.readRanges()
@@ -112,7 +112,7 @@ extension StreamMessages.Open {
             guard try reader.readUInt8() == 1 else { throw .invalid(offset: reader.offset, what: "an unknown flag") }
             acceptsIncomplete = true
         }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 }
 
@@ -158,7 +158,7 @@ extension StreamMessages.Opened {
         truncation = try reader.readInt64()
         watermarks = try TokenTimeMap(from: &reader)
         if !reader.isAtEnd { lacking = try reader.readRanges() }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 }
 
@@ -202,7 +202,7 @@ extension StreamMessages.FilePiece {
         number = try reader.readUInt32()
         offset = try reader.readUInt64()
         byteCount = try reader.readUInt32()
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 }
 
@@ -254,7 +254,7 @@ extension StreamMessages.Rows {
             let byteCount = Int(try reader.readUInt32())
             clustering = try reader.readArray(byteCount)
         }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         start = StreamMessages.LaneStart(
             ranges: ranges, position: StreamPosition(token: token, key: key, clustering: clustering))
     }

@@ -69,7 +69,7 @@ final class StreamSession: @unchecked Sendable {
         }
         guard request.offset < UInt64(table.byteCount) else {
             guard request.offset == UInt64(table.byteCount) else {
-                throw Refusal(code: StreamRefusal.malformed, reason: "a place behind the end of a file")
+                throw Refusal(code: StreamRefusal.malformed, reason: "an offset past the end of a file")
             }
             let sum: UInt32 = try await checksum.finish()
             unacceptedPath = table.path
@@ -80,7 +80,7 @@ final class StreamSession: @unchecked Sendable {
         }
         let offset = Int(request.offset)
         let count: Int = min(Int(request.byteCount), byteCountLimit, table.byteCount - offset)
-        guard count > 0 else { throw Refusal(code: StreamRefusal.malformed, reason: "a request for nothing") }
+        guard count > 0 else { throw Refusal(code: StreamRefusal.malformed, reason: "an empty request") }
         let bytes: [UInt8] = try await table.readBytes(count, at: offset)
         guard bytes.count == count else {
             throw Refusal(code: StreamRefusal.failed, reason: "\(table.path) is shorter than it was")
@@ -99,7 +99,7 @@ final class StreamSession: @unchecked Sendable {
             throw Refusal(code: StreamRefusal.gone, reason: "no such lane")
         }
         guard lanes[request.lane] == nil, lanes.count < StreamSession.laneCountLimit else {
-            throw Refusal(code: StreamRefusal.malformed, reason: "a lane that is another one already")
+            throw Refusal(code: StreamRefusal.malformed, reason: "the lane is already open, or there are too many lanes")
         }
         let lane = StreamLane(start, capture)
         lanes[request.lane] = lane
@@ -139,7 +139,7 @@ final class StreamLane: @unchecked Sendable {
         kept.removeAll { $0.sequence < request.confirmed }
         if let known = kept.first(where: { $0.sequence == request.sequence }) { return known.bytes }
         guard request.sequence >= next else {
-            throw Refusal(code: StreamRefusal.gone, reason: "the chunk was taken as confirmed")
+            throw Refusal(code: StreamRefusal.gone, reason: "the chunk was already acknowledged")
         }
         guard request.confirmed <= next, request.sequence - request.confirmed < StreamLane.windowCountLimit else {
             throw Refusal(code: StreamRefusal.malformed, reason: "a chunk too far ahead")

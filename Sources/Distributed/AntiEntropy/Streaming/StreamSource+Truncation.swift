@@ -37,7 +37,7 @@ extension StreamSource {
     func handleSourceTruncation(_ message: IncomingMessage) async throws -> [UInt8] {
         let body: [UInt8] = message.body
         guard body.count == 16, let table = UUID(body.span.bytes) else {
-            throw Refusal(code: StreamRefusal.malformed, reason: "no id of a table")
+            throw Refusal(code: StreamRefusal.malformed, reason: "an invalid table ID")
         }
         do {
             try await truncate(table)

@@ -184,7 +184,7 @@ package final class StreamSource: @unchecked Sendable {
     private func sessionID(in message: IncomingMessage) throws(Refusal) -> UUID {
         let body: [UInt8] = message.body
         guard body.count == 16, let id = UUID(body.span.bytes) else {
-            throw Refusal(code: StreamRefusal.malformed, reason: "no id of a session")
+            throw Refusal(code: StreamRefusal.malformed, reason: "an invalid session ID")
         }
         return id
     }
@@ -245,7 +245,7 @@ package final class StreamSource: @unchecked Sendable {
         session.progress.rowCount += max(0, lane.rowCount - before)
         let offset = Int(request.offset)
         guard offset <= chunk.count, chunk.count <= StreamMessages.chunkByteCountLimit else {
-            throw Refusal(code: StreamRefusal.malformed, reason: "a place behind the end of a chunk")
+            throw Refusal(code: StreamRefusal.malformed, reason: "an offset past the end of a chunk")
         }
         let count: Int = min(chunk.count - offset, StreamMessages.responseByteCountLimit)
         try await throttle(count, isFar: isFar)

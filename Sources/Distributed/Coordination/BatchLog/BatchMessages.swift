@@ -34,7 +34,7 @@ enum BatchMessage {
         let id: UUID = try readID(&reader)
         let count = Int(try reader.readUInt32())
         guard count <= maximumCount else {
-            throw .invalid(offset: reader.offset, what: "a batch of more mutations than there can be")
+            throw .invalid(offset: reader.offset, what: "too many mutations in a batch")
         }
         var mutations: [[UInt8]] = []
         for _ in 0..<count {
@@ -44,7 +44,7 @@ enum BatchMessage {
         }
         let epoch: UInt64? = reader.isAtEnd ? nil : try reader.readUInt64()
         let truncation: Int64? = reader.isAtEnd ? nil : try reader.readInt64()
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return StoredBatch(id: id, mutations: mutations, schemaEpoch: epoch, truncation: truncation)
     }
 
@@ -54,7 +54,7 @@ enum BatchMessage {
     }
 
     private static func readID(_ reader: inout ByteReader) throws(DecodingError) -> UUID {
-        guard try reader.readUInt8() == format else { throw .invalid(offset: 0, what: "its format is unknown") }
+        guard try reader.readUInt8() == format else { throw .invalid(offset: 0, what: "unknown format version") }
         let high: UInt64 = try reader.readUInt64()
         return UUID(high: high, low: try reader.readUInt64())
     }

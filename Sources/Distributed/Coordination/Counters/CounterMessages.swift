@@ -31,7 +31,7 @@ struct CounterRequest {
             throw .invalid(offset: 0, what: "a counter write of an unknown format")
         }
         guard let level = Consistency(rawValue: try reader.readUInt16()), !level.isSerial, level != .any else {
-            throw .invalid(offset: 1, what: "a level that counters are not written at")
+            throw .invalid(offset: 1, what: "an invalid consistency level for a counter write")
         }
         self.level = level
         self.limitMilliseconds = try reader.readUInt32()
@@ -101,12 +101,12 @@ enum CounterResponse {
         case 1: return .unavailable(level, required: required, alive: number)
         case 2: return .writeTimedOut(.counter, level, received: number, required: required)
         case 3: break
-        default: throw .invalid(offset: 0, what: "an unknown end of a counter write")
+        default: throw .invalid(offset: 0, what: "an unknown counter write outcome")
         }
         var failures: [NodeID: ReplicaFailure] = [:]
         let count = Int(try reader.readUInt16())
         guard count <= ConsistencyRequirement.maximumReplicaCount else {
-            throw .invalid(offset: reader.offset, what: "more replicas than there can be")
+            throw .invalid(offset: reader.offset, what: "too many replicas")
         }
         for _ in 0..<count {
             let high: UInt64 = try reader.readUInt64()

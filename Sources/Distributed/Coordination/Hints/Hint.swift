@@ -89,7 +89,7 @@ package struct HintBatch: Hashable, Sendable {
         var reader = ByteReader(bytes.span.bytes)
         let format: UInt8 = try reader.readUInt8()
         guard format == HintBatch.format || format == HintBatch.formatWithTickets else {
-            throw .invalid(offset: 0, what: "its format is unknown")
+            throw .invalid(offset: 0, what: "unknown format version")
         }
         let high: UInt64 = try reader.readUInt64()
         self.target = NodeID(UUID(high: high, low: try reader.readUInt64()))
@@ -114,7 +114,7 @@ package struct HintBatch: Hashable, Sendable {
             }
             hints.append(hint)
         }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         self.hints = hints
     }
 }

@@ -72,7 +72,7 @@ final class ReplicaHintFiles: @unchecked Sendable {
         try await closeActiveFile()
         try await createFile(bytes, from: place)
         guard let chunk = chunk(bytes, from: place) else {
-            throw .failed(path: store.options.directory, code: 0, reason: "a hint is cut short")
+            throw .failed(path: store.options.directory, code: 0, reason: "a hint is truncated")
         }
         return chunk
     }
@@ -115,7 +115,7 @@ final class ReplicaHintFiles: @unchecked Sendable {
             try reader.skip(4)
             created = try reader.readInt64()
         } catch {
-            throw .failed(path: store.options.directory, code: 0, reason: "a hint is cut short")
+            throw .failed(path: store.options.directory, code: 0, reason: "a hint is truncated")
         }
         let name = HintFileName(target: target.id, number: store.nextNumber)
         store.nextNumber += 1

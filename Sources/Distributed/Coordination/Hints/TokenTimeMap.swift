@@ -113,11 +113,11 @@ extension TokenTimeMap {
         for _ in 0..<count {
             let first = Token(try reader.readInt64())
             guard read.last.map({ $0.first < first }) ?? (first == .minimum) else {
-                throw .invalid(offset: reader.offset, what: "runs of tokens that do not ascend")
+                throw .invalid(offset: reader.offset, what: "token ranges out of order")
             }
             read.append(Run(first: first, seconds: try reader.readInt64()))
         }
-        guard !read.isEmpty else { throw .invalid(offset: reader.offset, what: "no run of tokens") }
+        guard !read.isEmpty else { throw .invalid(offset: reader.offset, what: "no token ranges") }
         runs = read
     }
 }

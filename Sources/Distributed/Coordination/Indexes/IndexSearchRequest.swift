@@ -122,7 +122,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if kind == 0 { return reader.isAtEnd ? .tooMany : .notReady }
         if kind == rankedKind { return .ranked(try readRanked(&reader)) }
         if kind == statisticsKind { return .statistics(try readStatistics(&reader)) }
-        guard kind <= 2 else { throw .invalid(offset: 0, what: "an unknown answer to a search") }
+        guard kind <= 2 else { throw .invalid(offset: 0, what: "an unknown search response") }
         var places: [IndexedRowKey] = []
         for _ in 0..<(try reader.readUInt32()) {
             let place: [UInt8] = try readBytes(&reader)

@@ -54,7 +54,7 @@ package struct PaxosPrepare: Sendable, Hashable {
         let token = Token(ofKey: partition.key.span.bytes)
         guard wanted.table == partition.table, wanted.further.isEmpty,
             wanted.command.partitions == .one(token: token, key: partition.key)
-        else { throw .invalid(offset: reader.offset, what: "a read of another partition than the ballot's") }
+        else { throw .invalid(offset: reader.offset, what: "the read and the ballot are for different partitions") }
         self.read = wanted
     }
 }
@@ -220,7 +220,7 @@ extension PaxosProposal {
         try MutationReader.validate(bytes)
         let reader = try MutationReader(bytes)
         guard reader.table == table, reader.token == Token(ofKey: key.span.bytes), [UInt8](copying: reader.key) == key
-        else { throw .invalid(offset: 0, what: "a value for another partition than its ballot's") }
+        else { throw .invalid(offset: 0, what: "the value and the ballot are for different partitions") }
     }
 }
 

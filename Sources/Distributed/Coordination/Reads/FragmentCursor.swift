@@ -51,7 +51,7 @@ package final class FragmentCursor: SourceCursor {
             let (last, lastKey): (Token, UnsafeRawBufferPointer) = (token, key)
             try readFragment()
             if isStarted, token < last || token == last && ByteOrder.compare(lastKey, key) >= 0 {
-                throw .invalid(offset: offset, what: "partitions of a page that do not ascend")
+                throw .invalid(offset: offset, what: "partitions of a page out of order")
             }
             isStarted = true
         } catch {

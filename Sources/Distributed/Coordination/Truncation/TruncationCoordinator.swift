@@ -248,7 +248,7 @@ package final class TruncationCoordinator: Sendable {
         do throws(DecodingError) {
             var reader = ByteReader(answer.span.bytes)
             let known: Int64 = try reader.readInt64()
-            guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+            guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
             return known
         } catch { throw .failed(at: member.internode, reason: "Its response cannot be decoded: \(error)") }
     }

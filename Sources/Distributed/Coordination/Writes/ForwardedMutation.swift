@@ -38,7 +38,7 @@ struct ForwardedMutation {
         var reader = ByteReader(body)
         let count = Int(try reader.readUInt8())
         guard count < ConsistencyRequirement.maximumReplicaCount else {
-            throw .invalid(offset: 0, what: "more replicas than there can be")
+            throw .invalid(offset: 0, what: "too many replicas")
         }
         try reader.skip(count &* entryByteCount)
         return reader.offset

@@ -124,7 +124,7 @@ public enum CounterContext {
 
     private static func checkShape(_ context: RawSpan) throws(DecodingError) {
         guard context.byteCount % shardByteCount == 0 else {
-            throw .invalid(offset: 0, what: "a counter context that is not whole shards")
+            throw .invalid(offset: 0, what: "a counter context with a partial shard")
         }
     }
 }

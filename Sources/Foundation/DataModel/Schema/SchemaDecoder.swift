@@ -22,7 +22,7 @@ struct SchemaDecoder: ~Escapable {
     }
 
     func requireEnd() throws(DecodingError) {
-        guard reader.isAtEnd else { throw invalid("bytes after the end") }
+        guard reader.isAtEnd else { throw invalid("trailing bytes") }
     }
 
     mutating func readSchema() throws(DecodingError) -> Schema {
@@ -291,7 +291,7 @@ struct SchemaDecoder: ~Escapable {
     /// Reads the number of elements that follow, each of which takes at least one byte.
     private mutating func readCount() throws(DecodingError) -> Int {
         let count = try reader.readLength()
-        guard count <= reader.remaining else { throw invalid("more things than bytes") }
+        guard count <= reader.remaining else { throw invalid("a count exceeds the remaining bytes") }
         return count
     }
 

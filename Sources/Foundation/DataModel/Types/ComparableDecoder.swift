@@ -207,7 +207,7 @@ public enum ComparableDecoder {
             for index in bytes.indices { bytes[index] = ~bytes[index] }
         }
         guard let first = bytes.first, (first >= 0x80) == isNegative else {
-            throw .invalid(offset: start, what: "a number that belies its sign")
+            throw .invalid(offset: start, what: "a number that contradicts its sign")
         }
         return bytes
     }

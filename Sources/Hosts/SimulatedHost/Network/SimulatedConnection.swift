@@ -245,7 +245,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     private func deliverToHandler() {
         let used: Int = unconsumed.withUnsafeBytes { handler?.received($0) ?? $0.count }
-        require(used >= 0 && used <= unconsumed.count, "a handler uses no more than it was shown")
+        require(used >= 0 && used <= unconsumed.count, "a handler consumes at most the bytes that it received")
         unconsumed.removeFirst(used)
     }
 

@@ -182,7 +182,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         hasDeliveredInput = true
         buffer.withUnsafeReadableBytes { bytes in
             let used: Int = owner.received(bytes)
-            require(used >= 0 && used <= bytes.count, "a handler uses no more than it was shown")
+            require(used >= 0 && used <= bytes.count, "a handler consumes at most the bytes that it received")
             if used < bytes.count {
                 held.clear()
                 held.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[used...]))
@@ -193,7 +193,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private func deliverHeldInput(to owner: any ConnectionHandler) {
         hasDeliveredInput = true
         let used: Int = held.withUnsafeReadableBytes { owner.received($0) }
-        require(used >= 0 && used <= held.readableBytes, "a handler uses no more than it was shown")
+        require(used >= 0 && used <= held.readableBytes, "a handler consumes at most the bytes that it received")
         held.moveReaderIndex(forwardBy: used)
         if held.readableBytes == 0 {
             if held.capacity > SystemConnection.retainedByteCount { held = ByteBuffer() } else { held.clear() }

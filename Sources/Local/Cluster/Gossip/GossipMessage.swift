@@ -51,7 +51,7 @@ package struct GossipMessage: Hashable, Sendable {
         }
         var reader = ByteReader(bytes.span.bytes)
         guard try reader.readUInt8() == GossipMessage.format else {
-            throw .invalid(offset: 0, what: "its format is unknown")
+            throw .invalid(offset: 0, what: "unknown format version")
         }
         self.heartbeat = try GossipMessage.readHeartbeat(&reader)
         let digestCount: Int = try GossipMessage.readCount(&reader, limit: GossipMessage.maximumNodeCount)
@@ -62,7 +62,7 @@ package struct GossipMessage: Hashable, Sendable {
         }
         let stateCount: Int = try GossipMessage.readCount(&reader, limit: GossipMessage.maximumNodeCount)
         for _ in 0..<stateCount { states.append(try GossipMessage.readState(&reader)) }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 
     private static func write(_ heartbeat: Heartbeat, to writer: inout ByteWriter) {
@@ -124,7 +124,7 @@ package struct GossipMessage: Hashable, Sendable {
                 throw .invalid(offset: offset, what: "a value that is newer than its node")
             }
             if let last = state.entries.last, last.key >= key {
-                throw .invalid(offset: offset, what: "values that do not ascend")
+                throw .invalid(offset: offset, what: "values out of order")
             }
             state.entries.append(EndpointState.Entry(key: key, value: value, version: version))
         }

@@ -157,7 +157,7 @@ package struct LocalNodeFile: Sendable {
         }
         var tokens: [Token] = []
         for _ in 0..<count { tokens.append(Token(try reader.readInt64())) }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return LocalNode(
             hostID: UUID(high: high, low: low), names: texts, tokens: tokens, firstStart: firstStart,
             generation: generation)

@@ -116,13 +116,13 @@ enum AccessEntries {
             let name: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
             let permissions = PermissionSet(rawValue: try reader.readUInt16())
             guard !permissions.isEmpty, PermissionSet.all.isSuperset(of: permissions) else {
-                throw .invalid(offset: reader.offset, what: "an unknown right")
+                throw .invalid(offset: reader.offset, what: "an unknown permission")
             }
             granted[name] = permissions
         }
         try reader.end()
         guard count > 0, granted.count == count else {
-            throw .invalid(offset: 0, what: "rights of nobody, or of somebody twice")
+            throw .invalid(offset: 0, what: "grants with no role or a duplicate role")
         }
         return granted
     }

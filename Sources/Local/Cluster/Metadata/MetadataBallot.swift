@@ -30,7 +30,7 @@ package struct MetadataBallot: Hashable, Comparable, Sendable {
     static func read(_ reader: inout ByteReader) throws(DecodingError) -> MetadataBallot {
         let round: UInt64 = try reader.readUInt64()
         // Rounds count attempts. A round too high to outbid would block all further voting.
-        guard round < 1 << 62 else { throw .invalid(offset: reader.offset, what: "a ballot beyond all attempts") }
+        guard round < 1 << 62 else { throw .invalid(offset: reader.offset, what: "a ballot is too large") }
         let node = NodeID(try reader.readUUID())
         return MetadataBallot(round: round, node: node, nonce: try reader.readUInt64())
     }

@@ -169,7 +169,7 @@ package enum MetadataCodec {
     /// Verifies the trailing checksum and returns the bytes before it.
     private static func verifiedBody(_ bytes: [UInt8], limit: Int) throws(DecodingError) -> [UInt8] {
         guard bytes.count >= 4 else { throw .truncated(offset: 0, missing: 4 - bytes.count) }
-        guard bytes.count <= limit else { throw .invalid(offset: 0, what: "more metadata than is read") }
+        guard bytes.count <= limit else { throw .invalid(offset: 0, what: "the metadata exceeds its size limit") }
         let end: Int = bytes.count - 4
         let span: RawSpan = bytes.span.bytes
         var reader = ByteReader(span.extracting(end..<bytes.count))

@@ -63,7 +63,7 @@ extension MetadataEntries {
         for index in members.indices where !names.isEmpty {
             members[index].name = names.removeValue(forKey: members[index].id.description[...]) ?? ""
         }
-        guard names.isEmpty else { throw .invalid(offset: 0, what: "names of nodes that are no members") }
+        guard names.isEmpty else { throw .invalid(offset: 0, what: "names of nodes that are not members") }
         var metadata = ClusterMetadata(
             epoch: epoch, clusterID: cluster.id, clusterName: cluster.name, members: members, voters: voters,
             schema: schema, changes: changes, placementEpoch: placementEpoch, formats: formats, access: access,
@@ -91,14 +91,14 @@ extension MetadataEntries {
     private static func checkReferences(_ metadata: ClusterMetadata) throws(DecodingError) {
         let known: Set<NodeID> = Set(metadata.members.map(\.id))
         guard !metadata.voters.isEmpty, metadata.voters.allSatisfy(known.contains) else {
-            throw .invalid(offset: 0, what: "voters that are no members")
+            throw .invalid(offset: 0, what: "voters that are not members")
         }
         let fit: Bool = metadata.changes.allSatisfy { change in
             if let target = change.target { return metadata.isChangingReplication(of: target.keyspace) }
             return known.contains(change.node) && (change.replaced.map(known.contains) ?? true)
         }
         guard metadata.changes.count <= ClusterMetadata.maximumChangeCount, fit else {
-            throw .invalid(offset: 0, what: "changes of the ring that fit no members")
+            throw .invalid(offset: 0, what: "ring changes that do not match the members")
         }
     }
 

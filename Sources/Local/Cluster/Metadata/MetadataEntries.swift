@@ -251,12 +251,12 @@ extension ByteReader {
         let start: Int = offset
         let count: Int = try readLength()
         guard count <= limit, count <= remaining / max(1, byteCount) else {
-            throw .invalid(offset: start, what: "more things than bytes")
+            throw .invalid(offset: start, what: "a count exceeds the remaining bytes")
         }
         return count
     }
 
     func end() throws(DecodingError) {
-        guard isAtEnd else { throw .invalid(offset: offset, what: "bytes after the end") }
+        guard isAtEnd else { throw .invalid(offset: offset, what: "trailing bytes") }
     }
 }

@@ -146,7 +146,7 @@ enum MetadataMessages {
             try reader.end()
             return .edits(edits, epoch: epoch)
         case 2: return .snapshot(try MetadataCodec.decodeMetadata(Array(bytes.dropFirst())))
-        default: throw .invalid(offset: 0, what: "an unknown answer to a fetch")
+        default: throw .invalid(offset: 0, what: "an unknown fetch response")
         }
     }
 
@@ -184,7 +184,7 @@ enum MetadataMessages {
         case 5: answer = .decided(epoch: try reader.readUInt64())
         case 6: answer = .behind(epoch: try reader.readUInt64())
         case 7: answer = .notVoter
-        default: throw .invalid(offset: 0, what: "an unknown answer of a voter")
+        default: throw .invalid(offset: 0, what: "an unknown vote response")
         }
         try reader.end()
         return answer

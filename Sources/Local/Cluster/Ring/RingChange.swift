@@ -133,14 +133,14 @@ enum RingChangeCodec {
         var reader = ByteReader(span)
         let id: UUID = try reader.readUUID()
         guard let kind = RingChange.Kind(rawValue: try reader.readUInt8()) else {
-            throw .invalid(offset: reader.offset, what: "an unknown kind of change of the ring")
+            throw .invalid(offset: reader.offset, what: "an unknown kind of ring change")
         }
         let flags: UInt8 = try reader.readUInt8()
         guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
         guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
-            throw .invalid(offset: reader.offset, what: "a change that replaces what it cannot")
+            throw .invalid(offset: reader.offset, what: "a ring change with an invalid replaced node")
         }
         let driver = NodeID(try reader.readUUID())
         let began: UInt64 = try reader.readUInt64()

@@ -47,7 +47,7 @@ final class Recovery: @unchecked Sendable {
                         guard file.discarded.isEmpty else {
                             await opened.table.close()
                             throw .damaged(
-                                file: opened.table.path, offset: 0, reason: "it has missed a cleanup, which runs now")
+                                file: opened.table.path, offset: 0, reason: "the SSTable missed a cleanup, which will run now")
                         }
                         files.append(opened)
                     } catch {

@@ -206,7 +206,7 @@ extension HashTree {
             let first = Token(try reader.readInt64())
             let last = Token(try reader.readInt64())
             guard first <= last, leaves.last.map({ $0.tokens.upperBound < first }) ?? true else {
-                throw .invalid(offset: reader.offset, what: "leaves that do not ascend")
+                throw .invalid(offset: reader.offset, what: "leaves out of order")
             }
             let low: UInt64 = try reader.readUInt64()
             let high: UInt64 = try reader.readUInt64()

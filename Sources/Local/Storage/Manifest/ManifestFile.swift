@@ -109,7 +109,7 @@ package struct ManifestFile: Sendable {
             guard stored == computed else {
                 throw .checksumMismatch(offset: covered, stored: stored, computed: computed)
             }
-            guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+            guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
             return body
         } catch {
             throw StorageError.damaged(manifest: path, error)

@@ -93,7 +93,7 @@ public struct MemtableStatistics: Equatable, Sendable {
                 if cell.isTombstone { tombstoneCount &+= 1 }
             }
             if cell.flags.contains(.counter), cell.valueByteCount % CounterContext.shardByteCount != 0 {
-                throw .invalid(offset: cell.valueOffset, what: "a counter context that is not whole shards")
+                throw .invalid(offset: cell.valueOffset, what: "a counter context with a partial shard")
             }
         }
     }

@@ -34,7 +34,7 @@ struct RowChunk {
         self.flags = ChunkFlags(rawValue: first)
         self.isInPartition = flags.contains(.continues)
         if flags.isSuperset(of: [.endsInPartition, .isLast]) {
-            throw .invalid(offset: 0, what: "a last chunk that is cut")
+            throw .invalid(offset: 0, what: "the last chunk is truncated")
         }
     }
 
@@ -71,7 +71,7 @@ struct RowChunk {
     private static func readPartition(_ reader: inout ByteReader) throws(DecodingError) -> Partition {
         let token = Token(try reader.readInt64())
         let keyByteCount = Int(try reader.readUInt32())
-        guard keyByteCount <= keyByteCountLimit else { throw .invalid(offset: reader.offset, what: "a key too long") }
+        guard keyByteCount <= keyByteCountLimit else { throw .invalid(offset: reader.offset, what: "a key is too long") }
         let key: [UInt8] = try reader.readArray(keyByteCount)
         guard Token(ofKey: key.span.bytes) == token else {
             throw .invalid(offset: reader.offset, what: "a key with another key's token")
@@ -83,10 +83,10 @@ struct RowChunk {
         for _ in 0..<rangeCount {
             let range: RangeDeletion = try readRange(&reader)
             guard !range.deletion.isNone, ByteOrder.precedes(range.start, range.end) else {
-                throw .invalid(offset: reader.offset, what: "a deletion of nothing")
+                throw .invalid(offset: reader.offset, what: "an empty range tombstone")
             }
             if let last = ranges.last, ByteOrder.precedes(range.start, last.end) {
-                throw .invalid(offset: reader.offset, what: "deletions of ranges out of order")
+                throw .invalid(offset: reader.offset, what: "range tombstones out of order")
             }
             ranges.append(range)
         }

@@ -61,7 +61,7 @@ package struct TraceEvent: Equatable, Sendable {
         self.elapsedMicroseconds = try reader.readUInt32()
         let hostByteCount = Int(try reader.readUInt8())
         guard hostByteCount == 4 || hostByteCount == 16 else {
-            throw .invalid(offset: reader.offset, what: "no address has this many bytes")
+            throw .invalid(offset: reader.offset, what: "an invalid address length")
         }
         let host: [UInt8] = try reader.readArray(hostByteCount)
         self.source = SocketAddress(host: host, port: try reader.readUInt16())

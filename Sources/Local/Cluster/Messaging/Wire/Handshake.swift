@@ -87,7 +87,7 @@ package struct Hello: Equatable, Sendable {
         self.wanted = NodeID(try Envelope.readUUID(&reader))
         let hostByteCount = Int(try reader.readUInt8())
         guard hostByteCount == 4 || hostByteCount == 16 else {
-            throw .invalid(offset: reader.offset, what: "no address has this many bytes")
+            throw .invalid(offset: reader.offset, what: "an invalid address length")
         }
         let host = try reader.readArray(hostByteCount)
         self.address = SocketAddress(host: host, port: try reader.readUInt16())
@@ -180,7 +180,7 @@ package enum HandshakeResponse: Equatable, Sendable {
             let count = Int(try reader.readUInt16())
             let reason = String(decoding: try reader.readArray(count), as: UTF8.self)
             self = .refusal(HandshakeRefusal(code: code, reason: reason))
-        default: throw .invalid(offset: 0, what: "no answer has this number")
+        default: throw .invalid(offset: 0, what: "an unknown response code")
         }
     }
 }
