@@ -19,13 +19,13 @@ struct S3Bucket: ObjectStore {
 
     func get(_ key: String, _ count: Int, at offset: Int) async throws(ObjectStoreError) -> [UInt8] {
         // HTTP has no empty range.
-        let wanted: Int = max(1, min(count, Int.max - offset))
+        let readByteCount: Int = max(1, min(count, Int.max - offset))
         var request: S3Request = S3Request(
-            method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(offset + (wanted - 1))"],
+            method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(offset + (readByteCount - 1))"],
             expectedErrors: ["NoSuchKey", "InvalidRange"])
-        request.responseByteLimit = max(request.responseByteLimit, wanted)
+        request.responseByteLimit = max(request.responseByteLimit, readByteCount)
         let bytes: [UInt8]? = try await client.send(request) { (response) throws(AttemptFailure) in
-            response.errorCode == "NoSuchKey" ? nil : try response.range(wanted, at: offset)
+            response.errorCode == "NoSuchKey" ? nil : try response.range(readByteCount, at: offset)
         }
         guard let bytes else { throw .notFound(key: key) }
         return count > 0 ? bytes : []

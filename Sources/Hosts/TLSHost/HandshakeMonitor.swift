@@ -65,8 +65,8 @@ final class HandshakeMonitor: ChannelInboundHandler {
         case let event as TLSUserEvent:
             guard case .handshakeCompleted = event else { return context.fireUserInboundEventTriggered(event) }
             finish()
-            let shown: NIOSSLCertificate? = requirements.isChecked ? handler?.peerCertificate : nil
-            let peer: PeerCertificate? = shown.flatMap(PeerCertificate.init)
+            let certificate: NIOSSLCertificate? = requirements.isChecked ? handler?.peerCertificate : nil
+            let peer: PeerCertificate? = certificate.flatMap(PeerCertificate.init)
             if let peer, let fault = objection(to: peer, context) {
                 return context.fireErrorCaught(NetworkError.insecure(fault))
             }

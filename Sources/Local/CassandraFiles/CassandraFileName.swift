@@ -74,15 +74,15 @@ package struct CassandraFolderName: Equatable, Sendable {
     /// Returns nil if no path component matches `TABLE-ID`.
     package init?(_ path: String) {
         let parts: [Substring] = path.split(separator: "/")
-        for place in parts.indices.reversed() {
-            guard let dash = parts[place].lastIndex(of: "-") else { continue }
-            let id: Substring = parts[place][dash...].dropFirst()
-            guard id.utf8.count == 32, id.allSatisfy({ $0.isHexDigit }), dash != parts[place].startIndex else {
+        for index in parts.indices.reversed() {
+            guard let dash = parts[index].lastIndex(of: "-") else { continue }
+            let id: Substring = parts[index][dash...].dropFirst()
+            guard id.utf8.count == 32, id.allSatisfy({ $0.isHexDigit }), dash != parts[index].startIndex else {
                 continue
             }
-            self.table = String(parts[place][..<dash])
+            self.table = String(parts[index][..<dash])
             self.id = String(id)
-            self.keyspace = place > parts.startIndex ? String(parts[place - 1]) : nil
+            self.keyspace = index > parts.startIndex ? String(parts[index - 1]) : nil
             return
         }
         return nil

@@ -8,7 +8,7 @@ import Primitives
 final class DataBlocks {
     private enum Form {
         case compressed(ChunkIndex)
-        case plain(blockByteCount: Int, isChecked: Bool)
+        case plain(blockByteCount: Int, hasChecksums: Bool)
     }
 
     let path: String
@@ -32,7 +32,7 @@ final class DataBlocks {
         self.path = path
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
         self.file = file
-        let (infoPath, sumsPath) = (sibling("CompressionInfo.db"), sibling("CRC.db"))
+        let (infoPath, checksumPath) = (sibling("CompressionInfo.db"), sibling("CRC.db"))
         func exists(_ path: String) async throws(CassandraFileError) -> Bool {
             try await onDisk { () throws(DiskError) in try await disk.kind(of: path) } != nil
         }
@@ -52,40 +52,42 @@ final class DataBlocks {
                 path: path, what: "\(infoPath), which holds its chunk offsets, is missing. Copy it too.")
         }
         self.contentByteCount = file.byteCount
-        guard try await exists(sumsPath) else {
-            self.form = .plain(blockByteCount: DataBlocks.uncheckedByteCount, isChecked: false)
+        guard try await exists(checksumPath) else {
+            self.form = .plain(blockByteCount: DataBlocks.uncheckedByteCount, hasChecksums: false)
             return
         }
-        let sums: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(sumsPath, .read) }
-        let head = PagedIntegerArray(sums, sumsPath, from: 0, width: 4, count: 1)
+        let checksumFile: any DiskFile = try await onDisk { () throws(DiskError) in
+            try await disk.open(checksumPath, .read)
+        }
+        let head = PagedIntegerArray(checksumFile, checksumPath, from: 0, width: 4, count: 1)
         let blockByteCount = Int(try await head.number(0))
         guard (1...DataBlocks.largestBlockByteCount).contains(blockByteCount) else {
-            throw .corrupt(path: sumsPath, offset: 0, part: .file, what: "the block size is invalid")
+            throw .corrupt(path: checksumPath, offset: 0, part: .file, what: "the block size is invalid")
         }
-        self.form = .plain(blockByteCount: blockByteCount, isChecked: true)
+        self.form = .plain(blockByteCount: blockByteCount, hasChecksums: true)
         self.numbers = PagedIntegerArray(
-            sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
+            checksumFile, checksumPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
     }
 
     private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraFormat)
         async throws(CassandraFileError) -> ChunkIndex
     {
         // The header is a few hundred bytes. The chunk offsets after it are read on demand.
-        let front: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(65_536, at: 0) }
-        var unknown: String?
+        let header: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(65_536, at: 0) }
+        var unknownCompressor: String?
         do throws(DecodingError) {
-            let info = try ChunkIndex(front.span.bytes, version, unknown: &unknown)
+            let info = try ChunkIndex(header.span.bytes, version, unknown: &unknownCompressor)
             guard info.offsetsStart + info.offsetCount * 8 <= file.byteCount else {
                 throw .truncated(
                     offset: file.byteCount, missing: info.offsetsStart + info.offsetCount * 8 - file.byteCount)
             }
             return info
         } catch {
-            if let unknown {
+            if let unknownCompressor {
                 throw .unsupported(
                     path: path,
                     what:
-                        "it uses the unsupported compressor \(unknown). Rewrite the table with LZ4Compressor in Cassandra."
+                        "it uses the unsupported compressor \(unknownCompressor). Rewrite the table with LZ4Compressor in Cassandra."
                 )
             }
             throw CassandraFileError(error, path: path, from: 0, .file)
@@ -97,15 +99,15 @@ final class DataBlocks {
         defer { index += 1 }
         switch form {
         case .compressed(let info): return index < info.chunkCount ? try await chunk(info) : nil
-        case .plain(let blockByteCount, let isChecked):
+        case .plain(let blockByteCount, let hasChecksums):
             let start: Int = index * blockByteCount
             guard start < contentByteCount else { return nil }
-            let wanted: Int = min(blockByteCount, contentByteCount - start)
-            let bytes: [UInt8] = try await read(wanted, at: start)
-            if isChecked, let numbers, try await numbers.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
+            let expectedByteCount: Int = min(blockByteCount, contentByteCount - start)
+            let bytes: [UInt8] = try await read(expectedByteCount, at: start)
+            if hasChecksums, let numbers, try await numbers.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
                 throw .corrupt(
                     path: path, offset: start, part: .file,
-                    what: "the checksum of \(wanted) bytes is not the one in CRC.db")
+                    what: "the checksum of \(expectedByteCount) bytes is not the one in CRC.db")
             }
             return bytes
         }
@@ -136,19 +138,19 @@ final class DataBlocks {
                 path: path, offset: Int(start), part: .file,
                 what: "the checksum of a chunk of \(byteCount) bytes is wrong")
         }
-        let wanted: Int = min(info.chunkByteCount, info.contentByteCount - index * info.chunkByteCount)
+        let expectedByteCount: Int = min(info.chunkByteCount, info.contentByteCount - index * info.chunkByteCount)
         if byteCount >= info.largestCompressedByteCount {
-            guard byteCount >= wanted else { throw decompressionError(start) }
-            return Array(stored[..<wanted])
+            guard byteCount >= expectedByteCount else { throw decompressionError(start) }
+            return Array(stored[..<expectedByteCount])
         }
-        var isSound = false
-        let bytes = [UInt8](unsafeUninitializedCapacity: wanted) { target, count in
-            isSound = body.withUnsafeBytes {
+        var didDecompress = false
+        let bytes = [UInt8](unsafeUninitializedCapacity: expectedByteCount) { target, count in
+            didDecompress = body.withUnsafeBytes {
                 info.compression.decompress($0, into: UnsafeMutableRawBufferPointer(target))
             }
-            count = isSound ? wanted : 0
+            count = didDecompress ? expectedByteCount : 0
         }
-        guard isSound else { throw decompressionError(start) }
+        guard didDecompress else { throw decompressionError(start) }
         return bytes
     }
 
@@ -195,15 +197,15 @@ final class PagedIntegerArray {
     func number(_ index: Int) async throws(CassandraFileError) -> UInt64 {
         if index < first || (index - first + 1) * width > page.count {
             let (file, offset) = (file, start + index * width)
-            let wanted: Int = min(PagedIntegerArray.pageCount, count - index) * width
-            page = try await onDisk { () throws(DiskError) in try await file.read(wanted, at: offset) }
+            let expectedByteCount: Int = min(PagedIntegerArray.pageCount, count - index) * width
+            page = try await onDisk { () throws(DiskError) in try await file.read(expectedByteCount, at: offset) }
             first = index
             guard page.count >= width else {
                 throw .corrupt(path: path, offset: offset, part: .file, what: "unexpected end of file")
             }
         }
-        let place: Int = (index - first) * width
-        return page[place..<(place + width)].reduce(0) { $0 << 8 | UInt64($1) }
+        let pageOffset: Int = (index - first) * width
+        return page[pageOffset..<(pageOffset + width)].reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     func close() async { await file.close() }

@@ -186,7 +186,9 @@ struct ItemDecoder: Sendable {
             _ = try bodyReader.readUnsignedVint()
             if ends { marker.ending = try deletion(&bodyReader) }
             if begins { marker.beginning = try deletion(&bodyReader) }
-            guard bodyReader.isAtEnd else { throw .invalid(offset: bodyReader.offset, what: "trailing bytes after a range") }
+            guard bodyReader.isAtEnd else {
+                throw .invalid(offset: bodyReader.offset, what: "trailing bytes after a range")
+            }
         } catch { throw ItemDecoder.errorInBody(error, bodyStart) }
         return marker
     }

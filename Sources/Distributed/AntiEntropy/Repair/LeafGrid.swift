@@ -48,9 +48,9 @@ package struct LeafGrid: Hashable, Sendable {
         _ tokens: ClosedRange<Token>, partitionCount: Double, known: UInt8? = nil
     ) -> LeafGrid {
         let share: Double = max(0x1p-60, Double(tokens.upperBound.ordinal - tokens.lowerBound.ordinal) * 0x1p-64)
-        let wanted: Double = max(1, partitionCount / Double(partitionsPerLeaf)) / share
+        let targetLeafCount: Double = max(1, partitionCount / Double(partitionsPerLeaf)) / share
         var depth: UInt8 = 0
-        while depth < maximumDepth, Double(1 << UInt64(depth)) < wanted { depth += 1 }
+        while depth < maximumDepth, Double(1 << UInt64(depth)) < targetLeafCount { depth += 1 }
         if let known, known <= maximumDepth, known + 2 >= depth, known <= depth + 2 { depth = known }
         var grid = LeafGrid(tokens: tokens, depth: depth)
         while grid.depth > 0, grid.leafCount > UInt64(leafLimit) {

@@ -29,13 +29,13 @@ final class OpenRepairs: Sendable {
 
     private let repairs = Mutex<[Key: Repair]>([:])
 
-    func begin(_ place: RepairScope, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
+    func begin(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
         repairs.withLock { repairs in
             if repairs.count >= OpenRepairs.countLimit {
                 let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
                 repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
             }
-            let key = Key(coordinator: coordinator, place: place, session: session)
+            let key = Key(coordinator: coordinator, place: scope, session: session)
             // Older releases send no session, so this may replace a repair that is still running.
             let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
             repairs[key] = repair
@@ -54,8 +54,8 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func repair(_ place: RepairScope, of coordinator: NodeID, session: UInt64?) -> Repair? {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] }
+    func repair(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) -> Repair? {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: scope, session: session)] }
     }
 
     /// Returns when a coordinator last started a repair that covers a token, or nil if none is open.
@@ -67,7 +67,7 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func end(_ place: RepairScope, of coordinator: NodeID, session: UInt64?) {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] = nil }
+    func end(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: scope, session: session)] = nil }
     }
 }

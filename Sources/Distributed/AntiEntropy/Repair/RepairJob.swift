@@ -255,11 +255,11 @@ package final class RepairJob: Sendable {
             }
             if failure == .cancelled { return }
             state.report.failedRangeCount += 1
-            let words: String = failure.message(parts.name)
-            state.report.obstacles.note(failure, words)
+            let message: String = failure.message(parts.name)
+            state.report.obstacles.note(failure, message)
             if state.report.failures.count < RepairReport.failureLimit {
                 state.report.failures.append(
-                    "\(target.table.keyspace).\(target.table.name) \(target.range): \(words)")
+                    "\(target.table.keyspace).\(target.table.name) \(target.range): \(message)")
             }
         }
     }

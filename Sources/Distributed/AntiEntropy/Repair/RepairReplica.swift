@@ -149,25 +149,25 @@ package final class RepairReplica: Sendable {
     /// Flushes the memtables, because leaf hashes are computed from SSTables.
     private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
-        let place: RepairScope = request.place
-        try requireIntact(place.table, place.tokens)
+        let scope: RepairScope = request.place
+        try requireIntact(scope.table, scope.tokens)
         let repair = OpenRepairs.Repair(
-            holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
+            holdGeneration: watermarks.holds.generation(of: scope.table, nowSeconds: host.time.wallSeconds),
             startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
-        if !request.isPreview { open.begin(place, of: coordinator, session: request.session, repair) }
+        if !request.isPreview { open.begin(scope, of: coordinator, session: request.session, repair) }
         switch request.extent {
         case .nothing: break
-        case .range: try await flush(place.table, place.tokens)
-        case .table: try await flush(place.table, .minimum ... .maximum)
+        case .range: try await flush(scope.table, scope.tokens)
+        case .table: try await flush(scope.table, .minimum ... .maximum)
         }
         var answer = RepairMessage.Cut(partitionCount: 0, depth: nil)
-        answer.watermarkSeconds = watermarks.watermark(table: place.table, tokens: place.tokens)
+        answer.watermarkSeconds = watermarks.watermark(table: scope.table, tokens: scope.tokens)
         for shard in node.shards.indices {
             let found: (Int, UInt8?) = try await node.run(on: shard) { shard in
-                let table: TableStore = try RepairReplica.table(place.table, shard)
+                let table: TableStore = try RepairReplica.table(scope.table, shard)
                 let middle: UInt64 =
-                    place.tokens.lowerBound.ordinal
-                    + (place.tokens.upperBound.ordinal - place.tokens.lowerBound.ordinal) / 2
+                    scope.tokens.lowerBound.ordinal
+                    + (scope.tokens.upperBound.ordinal - scope.tokens.lowerBound.ordinal) / 2
                 let leaf: ClosedRange<Token>? = table.knownLeaf(at: Token(ordinal: middle))
                 return (table.statistics.estimatedPartitionCount, leaf.flatMap { LeafGrid.depth(ofPart: $0) })
             }
@@ -203,10 +203,10 @@ package final class RepairReplica: Sendable {
             let slice: ClosedRange<Token> = node.slices.tokens(of: index)
             let touched: [Int] = all.indices.filter { all[$0].overlaps(slice) && $0 < doneCount }
             guard let start = touched.first else { continue }
-            let wanted: [ClosedRange<Token>] = touched.map { all[$0].clamped(to: slice) }
+            let requestedLeaves: [ClosedRange<Token>] = touched.map { all[$0].clamped(to: slice) }
             let part: HashedLeaves = try await node.run(on: index) { shard in
                 try await RepairReplica.table(request.place.table, shard).hash(
-                    wanted, request.frame, request.mode, deadline: deadline)
+                    requestedLeaves, request.frame, request.mode, deadline: deadline)
             }
             for (offset, hash) in part.hashes.enumerated() { answer.hashes[start + offset].add(hash) }
             answer.knownCount += part.knownCount
@@ -214,7 +214,7 @@ package final class RepairReplica: Sendable {
             answer.readByteCount += part.readByteCount
             doneCount = min(doneCount, start + part.hashes.count)
             // Stop at a partial result: the leaves of later shards would leave a gap in the response.
-            if part.hashes.count < wanted.count { break }
+            if part.hashes.count < requestedLeaves.count { break }
         }
         answer.hashes.removeLast(all.count - doneCount)
         return answer.encoded()
@@ -327,35 +327,35 @@ package final class RepairReplica: Sendable {
     /// This replica therefore agrees only if everything that it had or received during the repair is still present and
     /// durable.
     private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkResponse {
-        let asked: RepairMark = try RepairMark(decoding: body.span.bytes)
-        let mark: RepairMark = asked.bounded(nowSeconds: host.time.wallSeconds)
-        let place: RepairScope = mark.place
-        guard let repair = open.repair(place, of: coordinator, session: mark.session) else { return .cannotVouch }
+        let request: RepairMark = try RepairMark(decoding: body.span.bytes)
+        let mark: RepairMark = request.bounded(nowSeconds: host.time.wallSeconds)
+        let scope: RepairScope = mark.place
+        guard let repair = open.repair(scope, of: coordinator, session: mark.session) else { return .cannotVouch }
         // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
-        if asked.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
+        if request.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {
-            try await engine.makeDurable(table: place.table, tokens: place.tokens)
+            try await engine.makeDurable(table: scope.table, tokens: scope.tokens)
         }
-        guard isReplica(place.table, place.tokens) else { return .otherOwners }
-        try requireIntact(place.table, place.tokens)
+        guard isReplica(scope.table, scope.tokens) else { return .otherOwners }
+        try requireIntact(scope.table, scope.tokens)
         guard let generation = repair.holdGeneration,
-            generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
+            generation == watermarks.holds.generation(of: scope.table, nowSeconds: host.time.wallSeconds)
         else { return .cannotVouch }
         // The generation dates from the cut request, which may have reused an earlier flush.
         if watermarks.holds.hasImportEnded(
-            of: place.table, afterSeconds: mark.cutSeconds, nowSeconds: host.time.wallSeconds)
+            of: scope.table, afterSeconds: mark.cutSeconds, nowSeconds: host.time.wallSeconds)
         {
             return .cannotVouch
         }
-        guard owners(place.table, place.tokens) == Set(mark.owners) else { return .otherOwners }
+        guard owners(scope.table, scope.tokens) == Set(mark.owners) else { return .otherOwners }
         guard mark.isFinal else { return .agreed }
-        open.end(place, of: coordinator, session: mark.session)
-        let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
-        watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
-        watermarks.noteCut(place.table, place.tokens, atSeconds: mark.cutSeconds)
+        open.end(scope, of: coordinator, session: mark.session)
+        let former: Int64 = watermarks.watermark(table: scope.table, tokens: scope.tokens)
+        watermarks.note(scope.table, scope.tokens, repairedAtSeconds: mark.watermarkSeconds)
+        watermarks.noteCut(scope.table, scope.tokens, atSeconds: mark.cutSeconds)
         // Other replicas need the watermark that this one purges by for self-healing. Any other can be saved later.
-        if former < purgedBefore(place.table) { try await watermarks.save() }
-        missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)
+        if former < purgedBefore(scope.table) { try await watermarks.save() }
+        missed?.clear(scope.table, scope.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed
     }
 

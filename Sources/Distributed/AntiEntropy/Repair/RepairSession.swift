@@ -108,11 +108,11 @@ package final class RepairSession {
         guard let tokens = target.range.tokens, target.replicas.count > 1 else { return nil }
         var rest: ClosedRange<Token>? = tokens
         let depth: UInt8 = try await cut(tokens)
-        while let wanted = rest {
-            let leaves: [ClosedRange<Token>] = LeafGrid(tokens: wanted, depth: depth)
+        while let pending = rest {
+            let leaves: [ClosedRange<Token>] = LeafGrid(tokens: pending, depth: depth)
                 .leaves(limit: RepairReplica.leafLimit)
             guard let last = leaves.last else { break }
-            let answers: [HashedLeaves] = try await hash(wanted.lowerBound...last.upperBound, depth)
+            let answers: [HashedLeaves] = try await hash(pending.lowerBound...last.upperBound, depth)
             let doneCount: Int = min(leaves.count, answers.map(\.hashes.count).min() ?? 0)
             guard doneCount > 0 else { throw .participant(target.replicas[0], reason: "It returned no hashes") }
             count(answers, doneCount)
@@ -166,14 +166,14 @@ package final class RepairSession {
     }
 
     private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
-        let place = RepairScope(table: target.table.id, tokens: tokens)
-        let body: [UInt8] = LeavesRequest(place: place, depth: depth, frame: frame, mode: manner.mode).encoded()
+        let scope = RepairScope(table: target.table.id, tokens: tokens)
+        let body: [UInt8] = LeavesRequest(place: scope, depth: depth, frame: frame, mode: manner.mode).encoded()
         var answers: [HashedLeaves?] = target.replicas.map { _ in nil }
-        for turn in hashGroups {
-            let found = try await requestAll(.repairLeaves, turn, body) { (bytes) throws(DecodingError) in
+        for group in hashGroups {
+            let found = try await requestAll(.repairLeaves, group, body) { (bytes) throws(DecodingError) in
                 try HashedLeaves(decoding: bytes.span.bytes)
             }
-            for (index, answer) in zip(turn, found) { answers[index] = answer }
+            for (index, answer) in zip(group, found) { answers[index] = answer }
         }
         return answers.compactMap { $0 }
     }
@@ -186,14 +186,14 @@ package final class RepairSession {
         case .parallel: return [allReplicas]
         case .sequential: return allReplicas.map { [$0] }
         case .datacenterParallel:
-            var turns: [[Int]] = []
+            var groups: [[Int]] = []
             for index in allReplicas {
-                let place: Int? = turns.firstIndex { turn in
-                    !turn.contains { target.datacenters[$0] == target.datacenters[index] }
+                let groupIndex: Int? = groups.firstIndex { group in
+                    !group.contains { target.datacenters[$0] == target.datacenters[index] }
                 }
-                if let place { turns[place].append(index) } else { turns.append([index]) }
+                if let groupIndex { groups[groupIndex].append(index) } else { groups.append([index]) }
             }
-            return turns
+            return groups
         }
     }
 
@@ -214,10 +214,10 @@ package final class RepairSession {
 
     /// Compares the units of differing leaves page by page, and sends each replica what it lacks.
     private func compare(_ tokens: ClosedRange<Token>) async throws(RepairFailure) {
-        let place = RepairScope(table: target.table.id, tokens: tokens)
+        let scope = RepairScope(table: target.table.id, tokens: tokens)
         var mark: ReadMark?
         repeat {
-            let body: [UInt8] = RowHashesRequest(place: place, frame: frame, after: mark).encoded()
+            let body: [UInt8] = RowHashesRequest(place: scope, frame: frame, after: mark).encoded()
             let comparison: RowComparison = try await comparePage(body)
             if let covered = comparison.covered, let mark, !mark.precedes(covered, isReversed: false) {
                 throw .participant(target.replicas[0], reason: "A page of hashes made no progress")

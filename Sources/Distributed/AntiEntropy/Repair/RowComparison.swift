@@ -79,18 +79,18 @@ package struct RowComparison {
 
     /// Returns the current unit of a replica's page, or nil at its end.
     private func unit(_ index: Int) -> Unit? {
-        let place: Place = positions[index]
-        guard place.partition < pages[index].partitions.count else { return nil }
-        let partition: RowHashPage.Partition = pages[index].partitions[place.partition]
+        let cursor: Place = positions[index]
+        guard cursor.partition < pages[index].partitions.count else { return nil }
+        let partition: RowHashPage.Partition = pages[index].partitions[cursor.partition]
         return Unit(
             token: partition.token, key: partition.key,
-            clustering: place.row < 0 ? nil : partition.rows[place.row].clustering)
+            clustering: cursor.row < 0 ? nil : partition.rows[cursor.row].clustering)
     }
 
     private func hash(_ index: Int) -> UnitHash? {
-        let place: Place = positions[index]
-        let partition: RowHashPage.Partition = pages[index].partitions[place.partition]
-        return place.row < 0 ? partition.head : partition.rows[place.row].hash
+        let cursor: Place = positions[index]
+        let partition: RowHashPage.Partition = pages[index].partitions[cursor.partition]
+        return cursor.row < 0 ? partition.head : partition.rows[cursor.row].hash
     }
 
     /// Advances to the next unit of a replica's page.

@@ -131,12 +131,14 @@ package struct ChangePlan: Sendable {
     ) {
         guard metadata.formats >= .replicationChanges else { return }
         for group in groups {
-            var given: [NodeID: [RingRange]] = [:]
+            var rangesByNode: [NodeID: [RingRange]] = [:]
             for move in group.moves {
-                for node in move.gainers where isNeeded(node, move) { given[node, default: []].append(move.range) }
+                for node in move.gainers where isNeeded(node, move) {
+                    rangesByNode[node, default: []].append(move.range)
+                }
             }
             // A node that has not cleared a range, or has not learned that it gained it, has stale rows in it.
-            for (node, ranges) in given where !change.uncleared.contains(node) {
+            for (node, ranges) in rangesByNode where !change.uncleared.contains(node) {
                 let needed: TokenRanges = TokenRanges(ranges).intersection(tokens)
                 for name in metadata.keyspacesWithData(among: group.keyspaces) {
                     let kept: TokenRanges = needed.subtracting(metadata.gainedRanges(of: name, by: node))
@@ -225,10 +227,10 @@ package struct ChangePlan: Sendable {
             return topology.member(node)?.datacenter == topology.member(receiver)?.datacenter
         }
         let losers: [NodeID] = move.losers.filter(isNear)
-        guard let place = move.gainers.filter(isNear).firstIndex(of: receiver), place < losers.count,
-            !lost.contains(losers[place]), isAlive(losers[place])
+        guard let gainerIndex = move.gainers.filter(isNear).firstIndex(of: receiver), gainerIndex < losers.count,
+            !lost.contains(losers[gainerIndex]), isAlive(losers[gainerIndex])
         else { return nil }
-        return losers[place]
+        return losers[gainerIndex]
     }
 
     /// The nodes that are down and block the change, sorted.

@@ -37,19 +37,19 @@ package final class RingBarrier: Sendable {
     /// Registers the handler for barrier requests. Called once, before messages arrive.
     package func register() {
         messenger.handle(.ringBarrier) { [self] message in
-            let question: (phase: RingMessages.Phase, epoch: UInt64)
+            let request: (phase: RingMessages.Phase, epoch: UInt64)
             do {
-                question = try RingMessages.decodeBarrier(message.body)
+                request = try RingMessages.decodeBarrier(message.body)
             } catch { throw Refusal(code: RingMessages.malformedCode, reason: "\(error)") }
-            behind(question.epoch, message.sender)
+            behind(request.epoch, message.sender)
             // Settle before a seal too. A restarted node may be behind, and sealing an unknown epoch would reject all
             // requests.
-            guard await keeper.settle(at: question.epoch, within: RingBarrier.settleTimeout) else {
+            guard await keeper.settle(at: request.epoch, within: RingBarrier.settleTimeout) else {
                 throw Refusal(
                     code: RingMessages.unsettledCode,
-                    reason: "This node has not applied the placement of epoch \(question.epoch) yet")
+                    reason: "This node has not applied the placement of epoch \(request.epoch) yet")
             }
-            if question.phase == .seal { await keeper.seal(question.epoch) }
+            if request.phase == .seal { await keeper.seal(request.epoch) }
             return []
         }
     }

@@ -63,9 +63,9 @@ package enum RingMessages {
         var writer = ByteWriter(capacity: 256)
         writer.write(reception.state.rawValue)
         writer.write(ringRanges: reception.held)
-        let words: [UInt8] = Array(reception.waitReason.utf8.prefix(maximumReasonByteCount))
-        writer.writeLength(words.count)
-        writer.write(words)
+        let reason: [UInt8] = Array(reception.waitReason.utf8.prefix(maximumReasonByteCount))
+        writer.writeLength(reason.count)
+        writer.write(reason)
         return writer.array()
     }
 
@@ -78,9 +78,9 @@ package enum RingMessages {
         let held: TokenRanges = try reader.readRingRanges(limit: maximumRangeCount)
         let count: Int = try reader.readLength()
         guard count <= maximumReasonByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
-        let words = String(decoding: try reader.readArray(count), as: UTF8.self)
+        let reason = String(decoding: try reader.readArray(count), as: UTF8.self)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
-        return RangeFetchStatus(state: state, held: held, words: words)
+        return RangeFetchStatus(state: state, held: held, words: reason)
     }
 }
 

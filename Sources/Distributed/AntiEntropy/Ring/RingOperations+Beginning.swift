@@ -29,9 +29,9 @@ extension RingOperations {
         do {
             try await begin(request.id, within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) {
                 before in
-                let wanted: (change: RingChange, member: Member) = try make(before)
-                let begun: ClusterMetadata = try before.beginning(wanted.change, wanted.member)
-                return (begun.change(wanted.change.id) ?? wanted.change, begun)
+                let proposed: (change: RingChange, member: Member) = try make(before)
+                let begun: ClusterMetadata = try before.beginning(proposed.change, proposed.member)
+                return (begun.change(proposed.change.id) ?? proposed.change, begun)
             } dead: { before in
                 (try? make(before))?.change.dead
             }
@@ -201,8 +201,8 @@ extension RingOperations {
     ) async throws -> [NodeID] {
         guard present.formats >= .replicationChanges else { return [] }
         let clearing: ClearingPlan = ClearingPlan(plan(change, in: begun), for: present.members.map(\.id), in: begun)
-        let wanted: [NodeID: TokenRanges] = clearing.requests
-        var open: [NodeID] = wanted.keys.sorted()
+        let clearingRequests: [NodeID: TokenRanges] = clearing.requests
+        var open: [NodeID] = clearingRequests.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
             // A node that has come up since the barrier would keep the ranges that it still believes it owns.
             let current: [NodeID] = await barrier.runPhase(.settle, present.placementEpoch, asked)
@@ -210,7 +210,7 @@ extension RingOperations {
                 note(change, "Waiting for \(node) to answer before the change begins")
             }
             let done: [NodeID] = await RequestFanOut("clear ranges", to: current, of: host) { node in
-                await self.isCleared(wanted[node] ?? TokenRanges.none, at: node, for: change)
+                await self.isCleared(clearingRequests[node] ?? TokenRanges.none, at: node, for: change)
             }.confirmedTargets()
             open.removeAll(where: done.contains)
             if done.count == asked.count { continue }

@@ -312,7 +312,7 @@ extension ClusterMetadata {
             let factor: Int
             let count: Int
             switch strategy {
-            case .simple(let copies): (factor, count) = (copies, rest.count)
+            case .simple(let replicationFactor): (factor, count) = (replicationFactor, rest.count)
             case .networkTopology:
                 (factor, count) = (strategy.factor(in: own) ?? 0, rest.count { $0.datacenter == own })
             case .everywhere, .local: continue

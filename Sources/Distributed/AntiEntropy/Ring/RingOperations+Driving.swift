@@ -30,8 +30,8 @@ extension RingOperations {
     }
 
     private func step(_ change: RingChange, in metadata: ClusterMetadata) async throws {
-        if let words = confidence.wait(in: metadata) {
-            note(change, words)
+        if let reason = confidence.wait(in: metadata) {
+            note(change, reason)
             return try await host.time.sleep(for: settings.interval)
         }
         if change.isAborting { return try await stepBack(change, in: metadata) }
@@ -39,8 +39,8 @@ extension RingOperations {
         let passed: UInt64 = self.passed[change.id] ?? 0
         // Streaming needs only the barrier for the start of the change. Ending it needs the barrier for the last
         // handover.
-        let wanted: UInt64 = remaining.isEmpty ? change.stepEpoch : change.beganEpoch
-        if passed < wanted { return try await pass(change, in: metadata) }
+        let requiredEpoch: UInt64 = remaining.isEmpty ? change.stepEpoch : change.beganEpoch
+        if passed < requiredEpoch { return try await pass(change, in: metadata) }
         if remaining.isEmpty {
             if try await haveArrived(change, in: metadata) { try await end(change, in: metadata) }
             return
@@ -72,7 +72,7 @@ extension RingOperations {
             .gains
         bypassed[change.id, default: []].formUnion(down)
         var open = TokenRanges.none
-        var words: [String] = []
+        var reasons: [String] = []
         var fetching: [NodeID] = []
         for (node, needed) in gains {
             let reception: RangeFetchStatus? = await reception(of: change.id, at: node, in: metadata)
@@ -80,14 +80,14 @@ extension RingOperations {
             open = open.union(needed.subtracting(held))
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
-                words.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
+                reasons.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
             }
-            if let reception, !reception.waitReason.isEmpty { words.append("\(node): \(reception.waitReason)") }
+            if let reception, !reception.waitReason.isEmpty { reasons.append("\(node): \(reception.waitReason)") }
         }
         let ready: TokenRanges = remaining.subtracting(open)
         let affected: TokenRanges = remaining.union(change.handedOver)
         let share: Double = affected.share > 0 ? 1 - remaining.subtracting(ready).share / affected.share : 1
-        report(change, Progress(share: share, waitReason: words.joined(separator: "; "), fetching: fetching))
+        report(change, Progress(share: share, waitReason: reasons.joined(separator: "; "), fetching: fetching))
         let now: UInt64 = host.time.monotonicNanoseconds
         let isDue: Bool = now &- (handedOverAt[change.id] ?? 0) >= UInt64(settings.handOverInterval / .nanoseconds(1))
         if !ready.isEmpty, ready == remaining || isDue {
@@ -162,8 +162,8 @@ extension RingOperations {
             regainsRepaired[change.id] = try await repairRegained(by: change, in: metadata)
         }
         let repaired: Set<RegainedRanges> = regainsRepaired[change.id] ?? []
-        if change.kind == .leave, change.node == local, let words = await parts.drainBeforeLeaving() {
-            note(change, words)
+        if change.kind == .leave, change.node == local, let reason = await parts.drainBeforeLeaving() {
+            note(change, reason)
             return try await host.time.sleep(for: settings.interval)
         }
         let members: [NodeID] = parts.log.current?.members.map(\.id) ?? []
@@ -196,9 +196,9 @@ extension RingOperations {
         }
     }
 
-    func note(_ change: RingChange, _ words: String) {
+    func note(_ change: RingChange, _ reason: String) {
         let known: Progress? = progress[change.id]
-        report(change, Progress(share: known?.share ?? 0, waitReason: words, fetching: known?.fetching ?? []))
+        report(change, Progress(share: known?.share ?? 0, waitReason: reason, fetching: known?.fetching ?? []))
     }
 
     private func report(_ change: RingChange, _ present: Progress) {

@@ -84,10 +84,11 @@ extension RingOperations {
             try await begin(target, isForced: false)
             return
         }
-        let wanted: [String: String]? = metadata.schema.keyspace(keyspace)?.replication
+        let targetReplication: [String: String]? = metadata.schema.keyspace(keyspace)?.replication
         let isOutdated: Bool =
-            wanted != running.target?.options
-            && (wanted == metadata.formerReplications[keyspace] || !plan(running, in: metadata).obstacles.isEmpty)
+            targetReplication != running.target?.options
+            && (targetReplication == metadata.formerReplications[keyspace]
+                || !plan(running, in: metadata).obstacles.isEmpty)
         if isOutdated, !running.isAborting {
             try await abort(running.id)
         } else {
@@ -171,13 +172,13 @@ extension RingOperations {
                 lacksNodes(change, in: metadata)
                 ? RingFailure.noNodes.description
                 : "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
-            let words: String =
+            let message: String =
                 obstacles(to: target, in: metadata).map {
                     $0.isEmpty ? beginning ?? earlier ?? "" : change.advice(waitingFor: $0)
                 }
                 ?? otherWait
             let other: Member? = stewardMember(in: metadata).flatMap { $0.id == local ? nil : $0 }
-            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: words, initiator: other))
+            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: message, initiator: other))
         }
         for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
         where change.target == nil && metadata.change(change.id) == nil {
@@ -187,14 +188,14 @@ extension RingOperations {
         }
         for change in requestedChanges where waitingToBegin[change.id] == nil {
             guard let keyspace = replicationsInProgress(in: metadata).first else { break }
-            let words: String = "Waiting for the end of the change of replication of \(keyspace)"
-            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: words))
+            let message: String = "Waiting for the end of the change of replication of \(keyspace)"
+            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: message))
         }
         return reports
     }
 
     private func words(for change: RingChange, in metadata: ClusterMetadata) -> String {
-        if let words = progress[change.id]?.waitReason, !words.isEmpty { return words }
+        if let message = progress[change.id]?.waitReason, !message.isEmpty { return message }
         let obstacles: [NodeID] = plan(change, in: metadata).obstacles
         if !obstacles.isEmpty { return change.advice(waitingFor: obstacles) }
         guard !isAlive(change.driver), change.kind != .replication else { return "" }

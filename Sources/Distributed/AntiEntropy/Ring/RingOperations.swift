@@ -179,8 +179,8 @@ package actor RingOperations {
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
-            if let words = log.current.flatMap(confidence.wait(in:)) {
-                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, words: words))
+            if let reason = log.current.flatMap(confidence.wait(in:)) {
+                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, words: reason))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")

@@ -175,14 +175,14 @@ extension StreamMessages {
 
     static func deletions(in body: [UInt8], count: Int) throws(StorageError) -> [DeletionSummary] {
         var reader: ByteReader = ByteReader(body.span.bytes)
-        var found: [DeletionSummary] = []
+        var summaries: [DeletionSummary] = []
         do throws(DecodingError) {
             for _ in 0..<count {
-                found.append(
+                summaries.append(
                     DeletionSummary(maxTimestamp: try reader.readInt64(), firstDeletionSeconds: try reader.readInt64()))
             }
         } catch { throw .decoding(error) }
-        return found
+        return summaries
     }
 }
 

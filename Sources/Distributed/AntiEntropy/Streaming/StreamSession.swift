@@ -99,7 +99,8 @@ final class StreamSession: @unchecked Sendable {
             throw Refusal(code: StreamRefusal.gone, reason: "no such lane")
         }
         guard lanes[request.lane] == nil, lanes.count < StreamSession.laneCountLimit else {
-            throw Refusal(code: StreamRefusal.malformed, reason: "the lane is already open, or there are too many lanes")
+            throw Refusal(
+                code: StreamRefusal.malformed, reason: "the lane is already open, or there are too many lanes")
         }
         let lane = StreamLane(start, capture)
         lanes[request.lane] = lane

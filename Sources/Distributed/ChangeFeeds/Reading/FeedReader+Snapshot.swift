@@ -47,13 +47,13 @@ extension FeedReader {
             partitions: .range(start: .before(part.tokens.lowerBound), end: .after(part.tokens.upperBound)))
         if case .after(let mark, let stage, _) = resumed { command = command.after(mark, repeatingRow: stage != .row) }
         let seconds: Int64 = quorum.shard.replica.trustedSeconds
-        let wanted: PageRequest = PageRequest(
+        let pageRequest: PageRequest = PageRequest(
             table: base.id, command: command, nowSeconds: seconds,
             graceStart: base.options.graceStart(at: seconds), rowLimit: request.limit)
         let policy: ReadPolicy = ReadPolicy(
             speculation: SpeculativeRetry(base.options.speculativeRetry), repairs: false)
         return try await quorum.shard.reads.page(
-            wanted, part.plan, request.level, policy,
+            pageRequest, part.plan, request.level, policy,
             timeoutMilliseconds: UInt32(max(1, request.timeout / .milliseconds(1))),
             excluded: part.plan.positions { !nodes.contains($0) })
     }

@@ -143,20 +143,21 @@ struct ChangeReplica: Sendable {
         return answer
     }
 
-    private static func record(at place: IndexedRowKey, in log: TableStore, _ scratch: inout ByteWriter) async throws
+    private static func record(at rowKey: IndexedRowKey, in log: TableStore, _ scratch: inout ByteWriter) async throws
         -> [UInt8]?
     {
-        let (key, clustering): ([UInt8], [UInt8]) = (place.key, place.clustering)
+        let (key, clustering): ([UInt8], [UInt8]) = (rowKey.key, rowKey.clustering)
         scratch.removeAll()
         switch try log.readRow(
-            token: place.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
+            token: rowKey.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch
+        )
         {
         case .none: return nil
         case .row(let row): return try ChangeRecord.bytes(inRow: unsafe RawSpan(_unsafeBytes: row))
         case .needsCursor: break
         }
         let cursor: ReadCursor = log.unmeteredCursor(
-            ReadCommand(partitions: .one(token: place.token, key: key), slices: [.row(clustering)]))
+            ReadCommand(partitions: .one(token: rowKey.token, key: key), slices: [.row(clustering)]))
         var found: StoredPartition = StoredPartition()
         while try !found.consume(cursor) { try await cursor.load() }
         guard let row = found.rows[clustering] else { return nil }

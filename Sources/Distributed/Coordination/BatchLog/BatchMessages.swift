@@ -12,7 +12,7 @@ enum BatchMessage {
     static let maximumCount = 65_535
 
     static func write(_ batch: StoredBatch, to writer: inout ByteWriter) {
-        write(removing: batch.id, to: &writer)
+        writeHeader(batch.id, to: &writer)
         writer.write(UInt32(truncatingIfNeeded: batch.mutations.count))
         for mutation in batch.mutations {
             writer.write(UInt32(truncatingIfNeeded: mutation.count))
@@ -24,6 +24,10 @@ enum BatchMessage {
     }
 
     static func write(removing batch: UUID, to writer: inout ByteWriter) {
+        writeHeader(batch, to: &writer)
+    }
+
+    private static func writeHeader(_ batch: UUID, to writer: inout ByteWriter) {
         writer.write(format)
         writer.write(batch.high)
         writer.write(batch.low)

@@ -13,15 +13,15 @@ package enum BatchlogEndpoints {
         _ nodes: [(id: NodeID, rack: String)], localRack: String, _ random: inout some RandomNumberGenerator
     ) -> [NodeID] {
         var racks: [[NodeID]] = []
-        var places: [String: Int] = [:]
+        var rackIndexes: [String: Int] = [:]
         var near: [NodeID] = []
         for node in nodes.shuffled(using: &random) {
             if node.rack == localRack {
                 near.append(node.id)
-            } else if let place = places[node.rack] {
-                racks[place].append(node.id)
+            } else if let rackIndex = rackIndexes[node.rack] {
+                racks[rackIndex].append(node.id)
             } else {
-                places[node.rack] = racks.count
+                rackIndexes[node.rack] = racks.count
                 racks.append([node.id])
             }
         }

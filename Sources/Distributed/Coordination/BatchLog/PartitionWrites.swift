@@ -43,11 +43,13 @@ package final class PartitionWrites: Sendable {
             return await PartitionWrites.write(writes, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
                 .map { error in error.map { $0 as? CoordinationFailure ?? unknown } }
         }
-        var places: [[Int]] = Array(repeating: [], count: writers.count)
-        for place in writes.indices { places[node.slices.shard(of: writes[place].token)].append(place) }
-        let shards: [Int] = places.indices.filter { !places[$0].isEmpty }
+        var indexesByShard: [[Int]] = Array(repeating: [], count: writers.count)
+        for index in writes.indices { indexesByShard[node.slices.shard(of: writes[index].token)].append(index) }
+        let shards: [Int] = indexesByShard.indices.filter { !indexesByShard[$0].isEmpty }
         let works: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
-            let (writer, own): (WriteCoordinator, [PartitionWrite]) = (writers[shard], places[shard].map { writes[$0] })
+            let (writer, own): (WriteCoordinator, [PartitionWrite]) = (
+                writers[shard], indexesByShard[shard].map { writes[$0] }
+            )
             return LoopWork("write partitions", on: writer.replica.store.loop, of: host) {
                 await PartitionWrites.write(own, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
             }
@@ -55,8 +57,8 @@ package final class PartitionWrites: Sendable {
         var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
         for (shard, work) in zip(shards, works) {
             // If the work did not run to completion, all of its writes count as failed.
-            for (place, error) in zip(places[shard], (try? await work.value()) ?? []) {
-                failures[place] = error.map { $0 as? CoordinationFailure ?? unknown }
+            for (index, error) in zip(indexesByShard[shard], (try? await work.value()) ?? []) {
+                failures[index] = error.map { $0 as? CoordinationFailure ?? unknown }
             }
         }
         return failures
@@ -74,16 +76,16 @@ package final class PartitionWrites: Sendable {
         _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) async -> [(any Error)?] {
         let outcomes = AwaitedWrites(count: writes.count)
-        for (place, write) in writes.enumerated() {
+        for (index, write) in writes.enumerated() {
             do {
                 let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
                 let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
                 try writer.write(
                     write.mutation.span.bytes, to: table, plan, level, kind, ticket: ticket,
                     timeoutMilliseconds: timeoutMilliseconds,
-                    observer: outcomes, tag: UInt64(place), trace: trace)
-            } catch { outcomes.coordinatedWriteEnded(UInt64(place), error) }
-            if place % writesPerYield == writesPerYield - 1 { await Task.yield() }
+                    observer: outcomes, tag: UInt64(index), trace: trace)
+            } catch { outcomes.coordinatedWriteEnded(UInt64(index), error) }
+            if index % writesPerYield == writesPerYield - 1 { await Task.yield() }
         }
         return await outcomes.wait()
     }

@@ -94,8 +94,8 @@ struct CounterDeltas {
             }
             var value = ByteReader(body.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)))
             let delta: Int64 = try value.readInt64()
-            let place = CounterShards.CellKey(clustering: clustering, column: cell.column)
-            let context: [UInt8] = shards.increment(place, by: delta, number: number)
+            let cellKey = CounterShards.CellKey(clustering: clustering, column: cell.column)
+            let context: [UInt8] = shards.increment(cellKey, by: delta, number: number)
             row.live(
                 column: cell.column, timestamp: cell.timestamp, value: context.span.bytes, isCounter: true, to: &writer)
         }
@@ -120,12 +120,12 @@ struct CounterShards {
         self.node = node
     }
 
-    private func shard(at place: CellKey) -> CounterContext.Shard? {
-        first?.place == place ? first?.shard : others[place]
+    private func shard(at cellKey: CellKey) -> CounterContext.Shard? {
+        first?.place == cellKey ? first?.shard : others[cellKey]
     }
 
-    private mutating func set(_ shard: CounterContext.Shard, at place: CellKey) {
-        if first == nil || first?.place == place { first = (place, shard) } else { others[place] = shard }
+    private mutating func set(_ shard: CounterContext.Shard, at cellKey: CellKey) {
+        if first == nil || first?.place == cellKey { first = (cellKey, shard) } else { others[cellKey] = shard }
     }
 
     /// Records this node's shards from a stored row.
@@ -146,11 +146,11 @@ struct CounterShards {
     /// `number` exceeds all earlier clocks, even those no longer known here: of a count that was deleted, or that this
     /// node lost in a power failure after its peers received it. The peers thus correctly treat the new count as the
     /// newer one.
-    mutating func increment(_ place: CellKey, by delta: Int64, number: Int64) -> [UInt8] {
-        var shard: CounterContext.Shard = self.shard(at: place) ?? CounterContext.Shard(clock: 0, count: 0)
+    mutating func increment(_ cellKey: CellKey, by delta: Int64, number: Int64) -> [UInt8] {
+        var shard: CounterContext.Shard = self.shard(at: cellKey) ?? CounterContext.Shard(clock: 0, count: 0)
         shard.clock = max(number, shard.clock &+ 1)
         shard.count &+= delta
-        set(shard, at: place)
+        set(shard, at: cellKey)
         var writer = ByteWriter(capacity: CounterContext.shardByteCount)
         CounterContext.write(shard, of: node, to: &writer)
         return writer.array()

@@ -240,19 +240,20 @@ package final class HintDelivery: @unchecked Sendable {
         var isGoingOn = true
         while isGoingOn, reader.offset < file.byteCount {
             let start: Int = reader.offset
-            let wanted: Int = min(max(reader.neededByteCount, HintDelivery.windowByteCount), file.byteCount - start)
+            let readByteCount: Int = min(
+                max(reader.neededByteCount, HintDelivery.windowByteCount), file.byteCount - start)
             let window: [UInt8]
             do throws(DiskError) {
-                window = try await HintDelivery.read(wanted, at: start, of: opened)
+                window = try await HintDelivery.read(readByteCount, at: start, of: opened)
             } catch {
                 _ = await flight.awaitResponses(all: true)
                 throw error
             }
             // A short read means that the file has been truncated.
-            let isEnd: Bool = window.count < wanted || start + wanted >= file.byteCount
+            let isEnd: Bool = window.count < readByteCount || start + readByteCount >= file.byteCount
             let entries: [HintFileReader.Entry] = reader.read(window, isEnd: isEnd)
             isGoingOn = await send(entries, file.name, folder, &flight)
-            if window.count < wanted {
+            if window.count < readByteCount {
                 store.report(
                     .missing(
                         path: folder.path(file.name.name), byteCount: start + window.count, expected: file.byteCount))
@@ -284,12 +285,12 @@ package final class HintDelivery: @unchecked Sendable {
         _ flight: inout HintSendWindow
     ) async -> Bool {
         let id: NodeID = folder.target.id
-        var place = 0
-        while place < entries.count {
+        var windowOffset = 0
+        while windowOffset < entries.count {
             guard mayDeliver(to: id), folder.has(file) else { return false }
-            let (hints, byteCount, next) = batch(entries, from: place)
+            let (hints, byteCount, next) = batch(entries, from: windowOffset)
             let end: Int = entries[next - 1].end
-            place = next
+            windowOffset = next
             guard await pace(byteCount) else { return false }
             while flight.count >= max(1, store.options.batchesInFlight) {
                 guard await flight.awaitResponses(all: false) else { return false }
@@ -304,12 +305,12 @@ package final class HintDelivery: @unchecked Sendable {
     {
         var hints: [Hint] = []
         var byteCount = 0
-        var place: Int = start
+        var windowOffset: Int = start
         let now: Int64 = clock?.replacement ?? time.wallMicroseconds
-        while place < entries.count, hints.count < HintBatch.maximumCount {
-            let hint: Hint = entries[place].hint
+        while windowOffset < entries.count, hints.count < HintBatch.maximumCount {
+            let hint: Hint = entries[windowOffset].hint
             if byteCount > 0, byteCount + hint.mutation.count > store.options.batchByteCount { break }
-            place += 1
+            windowOffset += 1
             if hint.isExpired(atMicroseconds: now) {
                 counters.expired += 1
                 missed?.note(hint.mutation.span.bytes)
@@ -324,7 +325,7 @@ package final class HintDelivery: @unchecked Sendable {
                 counters.droppedTableHints += 1
             }
         }
-        return (hints, byteCount, place)
+        return (hints, byteCount, windowOffset)
     }
 
     private func isFromBeforeTruncation(_ hint: Hint) -> Bool {

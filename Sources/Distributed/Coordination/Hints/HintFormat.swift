@@ -139,41 +139,41 @@ struct HintFileReader: Sendable {
     mutating func read(_ window: [UInt8], isEnd: Bool) -> [Entry] {
         var entries: [Entry] = []
         let start: Int = offset
-        var place = 0
+        var windowOffset = 0
         neededByteCount = HintRecord.headByteCount
-        while window.count - place >= HintRecord.headByteCount {
-            guard let length = bodyByteCount(window, place, start + place) else {
+        while window.count - windowOffset >= HintRecord.headByteCount {
+            guard let length = bodyByteCount(window, windowOffset, start + windowOffset) else {
                 isInGap = true
-                place += 1
+                windowOffset += 1
                 continue
             }
-            let end: Int = place + HintRecord.headByteCount + length
+            let end: Int = windowOffset + HintRecord.headByteCount + length
             guard end <= window.count else {
                 if isEnd { break }
                 neededByteCount = HintRecord.headByteCount + length
-                offset = start + place
+                offset = start + windowOffset
                 return entries
             }
             if isInGap { corruptCount += 1 }
             isInGap = false
-            if let hint = hint(window, place, length, start + place) {
+            if let hint = hint(window, windowOffset, length, start + windowOffset) {
                 entries.append(Entry(hint: hint, end: start + end))
             } else {
                 corruptCount += 1
             }
-            place = end
+            windowOffset = end
         }
         if isEnd, isInGap { corruptCount += 1 }
-        offset = isEnd ? start + window.count : start + place
+        offset = isEnd ? start + window.count : start + windowOffset
         return entries
     }
 
-    /// Returns the body length if a valid record header starts at `place`, and nil otherwise.
-    private func bodyByteCount(_ window: [UInt8], _ place: Int, _ fileOffset: Int) -> Int? {
+    /// Returns the body length if a valid record header starts at `windowOffset`, and nil otherwise.
+    private func bodyByteCount(_ window: [UInt8], _ windowOffset: Int, _ fileOffset: Int) -> Int? {
         // Test the first marker byte, so that a scan does not compute a checksum at every offset.
-        guard window[place] == UInt8(truncatingIfNeeded: HintRecord.marker >> 24) else { return nil }
+        guard window[windowOffset] == UInt8(truncatingIfNeeded: HintRecord.marker >> 24) else { return nil }
         let span = window.span
-        let head = span.bytes.extracting(place..<(place + HintRecord.headByteCount))
+        let head = span.bytes.extracting(windowOffset..<(windowOffset + HintRecord.headByteCount))
         var reader = ByteReader(head)
         do throws(DecodingError) {
             guard try reader.readUInt32() == HintRecord.marker else { return nil }
@@ -188,9 +188,9 @@ struct HintFileReader: Sendable {
         }
     }
 
-    private func hint(_ window: [UInt8], _ place: Int, _ length: Int, _ fileOffset: Int) -> Hint? {
+    private func hint(_ window: [UInt8], _ windowOffset: Int, _ length: Int, _ fileOffset: Int) -> Hint? {
         let span = window.span
-        let record = span.bytes.extracting(place..<(place + HintRecord.headByteCount + length))
+        let record = span.bytes.extracting(windowOffset..<(windowOffset + HintRecord.headByteCount + length))
         var reader = ByteReader(record)
         do throws(DecodingError) {
             try reader.skip(8)

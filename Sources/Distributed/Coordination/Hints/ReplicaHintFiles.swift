@@ -44,11 +44,11 @@ final class ReplicaHintFiles: @unchecked Sendable {
         let bytes: [UInt8] = bodies.array()
         var writtenCount = 0
         do throws(DiskError) {
-            var place = 0
-            while place < bytes.count {
-                let chunk: HintChunk = try await prepare(bytes, from: place)
+            var startOffset = 0
+            while startOffset < bytes.count {
+                let chunk: HintChunk = try await prepare(bytes, from: startOffset)
                 try await write(chunk)
-                place = chunk.end
+                startOffset = chunk.end
                 writtenCount += chunk.hintCount
             }
             if isSynced { try await syncOrThrow() }
@@ -65,26 +65,26 @@ final class ReplicaHintFiles: @unchecked Sendable {
         }
     }
 
-    /// Returns a chunk with as many of the bodies from offset `place` on as fit in the active file. Starts a new file
-    /// if not even the first one fits.
-    private func prepare(_ bytes: [UInt8], from place: Int) async throws(DiskError) -> HintChunk {
-        if let chunk = chunk(bytes, from: place) { return chunk }
+    /// Returns a chunk with as many of the bodies from `startOffset` on as fit in the active file. Starts a new file if
+    /// not even the first one fits.
+    private func prepare(_ bytes: [UInt8], from startOffset: Int) async throws(DiskError) -> HintChunk {
+        if let chunk = chunk(bytes, from: startOffset) { return chunk }
         try await closeActiveFile()
-        try await createFile(bytes, from: place)
-        guard let chunk = chunk(bytes, from: place) else {
+        try await createFile(bytes, from: startOffset)
+        guard let chunk = chunk(bytes, from: startOffset) else {
             throw .failed(path: store.options.directory, code: 0, reason: "a hint is truncated")
         }
         return chunk
     }
 
     /// Returns nil if there is no active file or the first body does not fit in it.
-    private func chunk(_ bytes: [UInt8], from place: Int) -> HintChunk? {
+    private func chunk(_ bytes: [UInt8], from startOffset: Int) -> HintChunk? {
         guard open != nil, let file = files.last else { return nil }
         let isNew: Bool = file.byteCount == 0
-        var writer = ByteWriter(capacity: min(bytes.count - place, store.options.fileByteCount) + 4_096)
+        var writer = ByteWriter(capacity: min(bytes.count - startOffset, store.options.fileByteCount) + 4_096)
         if isNew { file.head.write(to: &writer) }
-        var chunk = HintChunk(offset: file.byteCount, end: place)
-        var reader = ByteReader(bytes.span.bytes.extracting(place..<bytes.count))
+        var chunk = HintChunk(offset: file.byteCount, end: startOffset)
+        var reader = ByteReader(bytes.span.bytes.extracting(startOffset..<bytes.count))
         do throws(DecodingError) {
             while !reader.isAtEnd {
                 let length = Int(try reader.readUInt32())
@@ -95,7 +95,7 @@ final class ReplicaHintFiles: @unchecked Sendable {
                 if end > store.options.fileByteCount && !isFirstOfFile { break }
                 HintRecord.write(body, offset: offset, salt: file.head.salt, to: &writer)
                 chunk.hintCount += 1
-                chunk.end = place + reader.offset
+                chunk.end = startOffset + reader.offset
                 var head = ByteReader(body)
                 chunk.newestMicroseconds = max(chunk.newestMicroseconds, try head.readInt64())
             }
@@ -108,10 +108,10 @@ final class ReplicaHintFiles: @unchecked Sendable {
     }
 
     /// Creates a new file, dated by the first of the bodies.
-    private func createFile(_ bytes: [UInt8], from place: Int) async throws(DiskError) {
+    private func createFile(_ bytes: [UInt8], from startOffset: Int) async throws(DiskError) {
         var created: Int64 = 0
         do throws(DecodingError) {
-            var reader = ByteReader(bytes.span.bytes.extracting(place..<bytes.count))
+            var reader = ByteReader(bytes.span.bytes.extracting(startOffset..<bytes.count))
             try reader.skip(4)
             created = try reader.readInt64()
         } catch {
@@ -150,8 +150,8 @@ final class ReplicaHintFiles: @unchecked Sendable {
         do throws(DiskError) {
             try await syncOrThrow()
         } catch {
-            let place: String = files.last.map { path($0.name.name) } ?? store.options.directory
-            store.report(.failed(path: place, reason: "\(error)"))
+            let failedPath: String = files.last.map { path($0.name.name) } ?? store.options.directory
+            store.report(.failed(path: failedPath, reason: "\(error)"))
             store.failureCount.add(1, ordering: .relaxed)
             // The file's contents are unknown after a failed sync, so further hints go to a new file.
             await abandon()

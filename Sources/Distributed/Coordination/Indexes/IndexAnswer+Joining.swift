@@ -9,7 +9,7 @@ extension IndexResponse {
             self = answers[0]
             return
         }
-        var places: Set<IndexedRowKey> = []
+        var rowKeys: Set<IndexedRowKey> = []
         var (isAll, horizon): (Bool, Float) = (true, .infinity)
         var ranked: [RankedRowKey]?
         var statistics: TextStatistics?
@@ -19,13 +19,13 @@ extension IndexResponse {
                 self = answer
                 return
             case .places(let found, let isComplete, let reach):
-                places.formUnion(found)
+                rowKeys.formUnion(found)
                 (isAll, horizon) = (isAll && isComplete, min(horizon, reach))
             case .ranked(let found): ranked = (ranked ?? []) + found
             case .statistics(let part): if statistics == nil { statistics = part } else { statistics?.add(part) }
             }
         }
-        let ordered: [(bytes: [UInt8], place: IndexedRowKey)] = places.map { ($0.bytes, $0) }
+        let ordered: [(bytes: [UInt8], place: IndexedRowKey)] = rowKeys.map { ($0.bytes, $0) }
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
             statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)

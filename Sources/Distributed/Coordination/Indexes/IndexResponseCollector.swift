@@ -104,21 +104,21 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         var horizon: Float = .infinity
         if case .ranked? = answers.first { return IndexResponse(joining: answers) }
         for answer in answers {
-            guard case .places(let places, let isComplete, let reach) = answer else { return .tooMany }
-            found += places.map { ($0.bytes, $0) }
+            guard case .places(let rowKeys, let isComplete, let reach) = answer else { return .tooMany }
+            found += rowKeys.map { ($0.bytes, $0) }
             isAll = isAll && isComplete
             horizon = min(horizon, reach)
-            if isInOrder, !isComplete, let last = places.last?.bytes, end.map({ ByteOrder.precedes(last, $0) }) ?? true
+            if isInOrder, !isComplete, let last = rowKeys.last?.bytes, end.map({ ByteOrder.precedes(last, $0) }) ?? true
             {
                 end = last
             }
         }
         found.sort { ByteOrder.precedes($0.bytes, $1.bytes) }
-        var places: [IndexedRowKey] = []
-        for (bytes, place) in found where place != places.last {
+        var rowKeys: [IndexedRowKey] = []
+        for (bytes, rowKey) in found where rowKey != rowKeys.last {
             if let end, ByteOrder.precedes(end, bytes) { break }
-            places.append(place)
+            rowKeys.append(rowKey)
         }
-        return .places(places, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
+        return .places(rowKeys, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
     }
 }

@@ -65,23 +65,23 @@ extension IndexSearchRequest {
         }
     }
 
-    static func write(ranked places: [RankedRowKey], to writer: inout ByteWriter) {
+    static func write(ranked rowKeys: [RankedRowKey], to writer: inout ByteWriter) {
         writer.write(rankedKind)
-        writer.write(UInt32(places.count))
-        for ranked in places {
+        writer.write(UInt32(rowKeys.count))
+        for ranked in rowKeys {
             writer.write(ranked.score.bitPattern)
             write(ranked.rowKey, to: &writer)
         }
     }
 
     static func readRanked(_ reader: inout ByteReader) throws(DecodingError) -> [RankedRowKey] {
-        var places: [RankedRowKey] = []
+        var rowKeys: [RankedRowKey] = []
         for _ in 0..<(try reader.readUInt32()) {
             let score: Float = Float(bitPattern: try reader.readUInt32())
             guard score >= 0 else { throw .invalid(offset: reader.offset, what: "an invalid score") }
-            places.append(RankedRowKey(score: score, place: try readBytes(&reader)))
+            rowKeys.append(RankedRowKey(score: score, place: try readBytes(&reader)))
         }
-        return places
+        return rowKeys
     }
 
     static func write(_ statistics: TextStatistics, to writer: inout ByteWriter) {

@@ -51,8 +51,8 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let partitions = try PageRequest.readPartitions(&reader, isOne: flags & 1 != 0)
         var after: IndexedRowKey?
         if flags & 2 != 0 {
-            let place: [UInt8] = try IndexSearchRequest.readBytes(&reader)
-            after = try IndexedRowKey(place.span.bytes)
+            let rowKey: [UInt8] = try IndexSearchRequest.readBytes(&reader)
+            after = try IndexedRowKey(rowKey.span.bytes)
         }
         let vector: [UInt8]? = flags & 4 == 0 ? nil : try IndexSearchRequest.readBytes(&reader)
         var terms: [IndexTerms] = []
@@ -103,16 +103,16 @@ package struct IndexSearchRequest: Sendable, Hashable {
     }
 
     static func write(_ answer: IndexResponse, to writer: inout ByteWriter) {
-        if case .ranked(let places) = answer { return write(ranked: places, to: &writer) }
+        if case .ranked(let rowKeys) = answer { return write(ranked: rowKeys, to: &writer) }
         if case .statistics(let statistics) = answer { return write(statistics, to: &writer) }
-        guard case .places(let places, let isComplete, let horizon) = answer else {
+        guard case .places(let rowKeys, let isComplete, let horizon) = answer else {
             writer.write(UInt8(0))
             if answer == .notReady { writer.write(UInt8(1)) }
             return
         }
         writer.write(UInt8(isComplete ? 2 : 1))
-        writer.write(UInt32(truncatingIfNeeded: places.count))
-        for place in places { write(place.bytes, to: &writer) }
+        writer.write(UInt32(truncatingIfNeeded: rowKeys.count))
+        for rowKey in rowKeys { write(rowKey.bytes, to: &writer) }
         if horizon.isFinite { writer.write(horizon.bitPattern) }
     }
 
@@ -123,13 +123,13 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if kind == rankedKind { return .ranked(try readRanked(&reader)) }
         if kind == statisticsKind { return .statistics(try readStatistics(&reader)) }
         guard kind <= 2 else { throw .invalid(offset: 0, what: "an unknown search response") }
-        var places: [IndexedRowKey] = []
+        var rowKeys: [IndexedRowKey] = []
         for _ in 0..<(try reader.readUInt32()) {
-            let place: [UInt8] = try readBytes(&reader)
-            places.append(try IndexedRowKey(place.span.bytes))
+            let rowKey: [UInt8] = try readBytes(&reader)
+            rowKeys.append(try IndexedRowKey(rowKey.span.bytes))
         }
         let horizon: Float = reader.isAtEnd ? .infinity : Float(bitPattern: try reader.readUInt32())
         guard !horizon.isNaN else { throw .invalid(offset: reader.offset, what: "a horizon that is not a number") }
-        return .places(places, isComplete: kind == 2, horizon: horizon)
+        return .places(rowKeys, isComplete: kind == 2, horizon: horizon)
     }
 }

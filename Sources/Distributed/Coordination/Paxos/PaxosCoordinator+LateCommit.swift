@@ -46,11 +46,12 @@ extension PaxosCoordinator {
             throw .outcomeUnknown(run.request.serial, received: 0, required: run.rule.needed)
         }
         let (level, serial): (Consistency, ConsistencyRequirement) = (run.request.commit, run.rule)
-        let asked: ConsistencyRequirement = run.plan.writeRule(level)
+        let requirement: ConsistencyRequirement = run.plan.writeRule(level)
         let isImplied: Bool =
-            asked.others.isEmpty && serial.members & ~asked.members == 0 && asked.needed <= serial.needed
+            requirement.others.isEmpty && serial.members & ~requirement.members == 0
+            && requirement.needed <= serial.needed
         guard level == .any || isImplied else {
-            throw .writeTimedOut(.simple, level, received: 0, required: asked.needed)
+            throw .writeTimedOut(.simple, level, received: 0, required: requirement.needed)
         }
     }
 

@@ -50,12 +50,12 @@ package struct PaxosPrepare: Sendable, Hashable {
             self.read = nil
             return
         }
-        let wanted = try PageRequest(decoding: reader.rest)
+        let pageRequest = try PageRequest(decoding: reader.rest)
         let token = Token(ofKey: partition.key.span.bytes)
-        guard wanted.table == partition.table, wanted.further.isEmpty,
-            wanted.command.partitions == .one(token: token, key: partition.key)
+        guard pageRequest.table == partition.table, pageRequest.further.isEmpty,
+            pageRequest.command.partitions == .one(token: token, key: partition.key)
         else { throw .invalid(offset: reader.offset, what: "the read and the ballot are for different partitions") }
-        self.read = wanted
+        self.read = pageRequest
     }
 }
 

@@ -78,9 +78,10 @@ package struct PaxosRequest {
         if decision.transaction == nil { return (commit, plan.writeRule(commit)) }
         let quorum: ConsistencyRequirement = serialRule(plan, local: local)
         if commit == .any { return (serial, quorum) }
-        let asked: ConsistencyRequirement = plan.writeRule(commit)
-        let groups: [ConsistencyRequirement.Group] = [quorum.first] + quorum.others + [asked.first] + asked.others
-        return (commit, ConsistencyRequirement(groups, needed: max(quorum.needed, asked.needed)))
+        let requirement: ConsistencyRequirement = plan.writeRule(commit)
+        let groups: [ConsistencyRequirement.Group] =
+            [quorum.first] + quorum.others + [requirement.first] + requirement.others
+        return (commit, ConsistencyRequirement(groups, needed: max(quorum.needed, requirement.needed)))
     }
 }
 

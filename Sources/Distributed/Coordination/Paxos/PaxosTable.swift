@@ -71,11 +71,12 @@ package struct PaxosTable: Sendable {
         /// was written.
         mutating func expireAcceptedWrite(_ options: TableOptions, now: Int64) {
             guard state.accepted?.isEmpty == false else { return }
-            let floor: Int64 = options.graceFloorMicroseconds / 1_000_000
+            let graceFloorSeconds: Int64 = options.graceFloorMicroseconds / 1_000_000
             // The grace period may also have been lowered and raised again. A floor in the future comes from a wrong clock.
-            let wasShorter: Bool = floor <= now && acceptedAtSeconds < floor &+ Int64(Lifetime.minimum)
+            let graceWasLowered: Bool =
+                graceFloorSeconds <= now && acceptedAtSeconds < graceFloorSeconds &+ Int64(Lifetime.minimum)
             let lifetime: Lifetime = Lifetime(
-                now: acceptedAtSeconds, graceSeconds: wasShorter ? 0 : Int(options.gcGraceSeconds))
+                now: acceptedAtSeconds, graceSeconds: graceWasLowered ? 0 : Int(options.gcGraceSeconds))
             if lifetime.expiry &- Lifetime.marginSeconds <= now { state.accepted = nil }
         }
     }

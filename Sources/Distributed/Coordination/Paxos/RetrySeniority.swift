@@ -29,9 +29,9 @@ struct RetrySeniority {
         if count >= RetrySeniority.limit {
             drop(expiringBy: entries.values.joined().map(\.expiryNanoseconds).sorted()[count / 2])
         }
-        let place: Int = entries[tokens]?.prefix { $0.since > since }.count ?? 0
+        let insertionIndex: Int = entries[tokens]?.prefix { $0.since > since }.count ?? 0
         let entry: Entry = Entry(since: since, expiryNanoseconds: now &+ RetrySeniority.lifetimeNanoseconds)
-        entries[tokens, default: []].insert(entry, at: place)
+        entries[tokens, default: []].insert(entry, at: insertionIndex)
         count += 1
     }
 

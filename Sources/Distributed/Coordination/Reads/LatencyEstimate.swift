@@ -30,7 +30,7 @@ package struct LatencyEstimate: Sendable {
             newCount = 0
         }
         guard !sorted.isEmpty else { return nil }
-        let place = Int((Double(sorted.count) * percent / 100).rounded(.down))
-        return sorted[min(max(0, place), sorted.count - 1)]
+        let index = Int((Double(sorted.count) * percent / 100).rounded(.down))
+        return sorted[min(max(0, index), sorted.count - 1)]
     }
 }

@@ -52,8 +52,8 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let asked = askedNanoseconds[Int(truncatingIfNeeded: tag)] {
-            durations.append((node, time.monotonicNanoseconds &- asked))
+        if let sentNanoseconds = askedNanoseconds[Int(truncatingIfNeeded: tag)] {
+            durations.append((node, time.monotonicNanoseconds &- sentNanoseconds))
         }
         do throws(DecodingError) {
             receive(Int(truncatingIfNeeded: tag), try ReadPage(decoding: body))

@@ -81,7 +81,7 @@ package final class PageWriter: @unchecked Sendable {
     /// Reads the cursor until it ends or the page is full, waiting for the disk if necessary.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
         while true {
-            switch try fill(from: cursor, stepCount: PageWriter.stepsPerYield) {
+            switch try fill(from: cursor, stepLimit: PageWriter.stepsPerYield) {
             case .finished: return
             case .blocked: try await cursor.load()
             case .pausing: await Task.yield()
@@ -93,16 +93,16 @@ package final class PageWriter: @unchecked Sendable {
         case finished, blocked, pausing
     }
 
-    /// Reads without waiting, until about `stepCount` steps are used. A batch or a seek can exceed that. It may be
+    /// Reads without waiting, until about `stepLimit` steps are used. A batch or a seek can exceed that. It may be
     /// called again, even after it has finished.
-    package func fill(from cursor: ReadCursor, stepCount: Int) throws(StorageError) -> Progress {
-        let end: Int = self.stepCount &+ stepCount
-        while self.stepCount < end {
+    package func fill(from cursor: ReadCursor, stepLimit: Int) throws(StorageError) -> Progress {
+        let end: Int = stepCount &+ stepLimit
+        while stepCount < end {
             guard !isFull, !hasTooManyTombstones else {
                 endPartition()
                 return .finished
             }
-            self.stepCount &+= 1
+            stepCount &+= 1
             switch try cursor.step() {
             case .blocked: return .blocked
             case .end:
@@ -111,7 +111,7 @@ package final class PageWriter: @unchecked Sendable {
             case .partition:
                 endPartition()
                 if !isFull { try beginPartition(cursor) }
-                self.stepCount &+= request.command.slices.seekStepCount
+                stepCount &+= request.command.slices.seekStepCount
             case .row:
                 try add(cursor.clustering, cursor.row, at: cursor)
                 rowsUntilBatch &-= 1
@@ -250,9 +250,10 @@ package final class PageWriter: @unchecked Sendable {
             hasOmittedRows = true
             tombstoneCount += count
             leftOut.tombstoneCount += count
-            if let cursor, let passage = cursor.skipDeadRows(at: request.nowSeconds, comparison: comparison(cursor)) {
-                deadSum += passage.sum
-                addEdges(passage.edges)
+            if let cursor, let skippedRows = cursor.skipDeadRows(at: request.nowSeconds, comparison: comparison(cursor))
+            {
+                deadSum += skippedRows.sum
+                addEdges(skippedRows.edges)
                 return true
             }
             let sum = try DeadRowSum(
@@ -303,17 +304,17 @@ package final class PageWriter: @unchecked Sendable {
         guard var open = fragment else { return }
         fragment = nil
         open.mutation.beginRanges(&bytes)
-        var rangeCount = 0
+        var rangeTombstoneCount = 0
         for range in ranges {
             open.mutation.range(
                 start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &bytes)
             guard range.deletion.localSeconds >= request.graceStart else { continue }
-            if isReached(range) { rangeCount += 1 }
+            if isReached(range) { rangeTombstoneCount += 1 }
             hashed.write(range.start)
             hashed.write(range.end)
             hash(range.deletion)
         }
-        tombstoneCount += rangeCount
+        tombstoneCount += rangeTombstoneCount
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
         let isLeftOut: Bool = request.omitsDeadRows && !hasLiveRow && !hasLiveStatic
@@ -322,7 +323,7 @@ package final class PageWriter: @unchecked Sendable {
             bytes.truncate(to: open.start)
             hasOmittedRows = true
             // Tombstones past their grace period are not hashed either. Dead rows were counted when they were omitted.
-            if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeCount) }
+            if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeTombstoneCount) }
         }
         if !deadSum.isZero {
             hashed.write(deadSum.low)

@@ -376,15 +376,17 @@ package final class ReadCoordinator: @unchecked Sendable {
     private func readFully(
         _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round
     ) async throws -> [(position: Int, page: ReadPage)] {
-        let wanted: [Int] = answers.filter(\.page.isDigest).map(\.position)
+        let digestPositions: [Int] = answers.filter(\.page.isDigest).map(\.position)
         // A replica queried by speculative retry has already sent data.
-        if wanted.isEmpty { return answers }
-        let everybody: UInt64 = wanted.reduce(0) { $0 | 1 << UInt64($1) }
-        let all = ConsistencyRequirement([ConsistencyRequirement.Group(members: everybody, needed: wanted.count)])
+        if digestPositions.isEmpty { return answers }
+        let everybody: UInt64 = digestPositions.reduce(0) { $0 | 1 << UInt64($1) }
+        let all = ConsistencyRequirement([
+            ConsistencyRequirement.Group(members: everybody, needed: digestPositions.count)
+        ])
         let gather = PageResponseCollector(all, round.plan, needsData: false, host.time)
-        for position in wanted { sendRead(position, isDigest: false, round, gather) }
+        for position in digestPositions { sendRead(position, isDigest: false, round, gather) }
         let end: PageOutcome = await self.end(of: gather, round)
-        let known: Int = answers.count - wanted.count
+        let known: Int = answers.count - digestPositions.count
         switch end {
         case .met: break
         case .timedOut,

@@ -107,10 +107,10 @@ package final class NodeReplica: Sendable {
                     return try await replica.store.table(id)?.searchIndex(wanted) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
-            guard case .places(let places, let isComplete, _) = answer else { return answer }
-            found += places
+            guard case .places(let rowKeys, let isComplete, _) = answer else { return answer }
+            found += rowKeys
             guard isComplete else { return .places(found, isComplete: false) }
-            command.placeLimit -= places.count
+            command.placeLimit -= rowKeys.count
             if command.placeLimit <= 0, shard < command.partitions.shards(slices).upperBound {
                 return .places(found, isComplete: false)
             }
@@ -132,8 +132,8 @@ package final class NodeReplica: Sendable {
         var answers: [IndexResponse] = []
         for work in works { answers.append(try await work.value()) }
         let answer: IndexResponse = IndexResponse(joining: answers)
-        guard case .ranked(let places) = answer else { return answer }
-        return .ranked(RankedRowKey.best(places, limit: command.placeLimit))
+        guard case .ranked(let rowKeys) = answer else { return answer }
+        return .ranked(RankedRowKey.best(rowKeys, limit: command.placeLimit))
     }
 
     /// Reads a page from all relevant shards.

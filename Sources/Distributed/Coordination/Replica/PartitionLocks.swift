@@ -32,13 +32,13 @@ package final class PartitionLocks {
     ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
         if enterIfFree(token) { return true }
-        let turn = LockWaiter()
-        turn.since = since
+        let waiter = LockWaiter()
+        waiter.since = since
         return await withUnsafeContinuation { continuation in
-            turn.continuation = continuation
-            turn.timer = loop.schedule(after: limit) { turn.end(false) }
+            waiter.continuation = continuation
+            waiter.timer = loop.schedule(after: limit) { waiter.end(false) }
             let earlier: Int? = waiting[token]?.lastIndex { $0.since <= since }
-            waiting[token]?.insert(turn, at: earlier.map { $0 + 1 } ?? 0)
+            waiting[token]?.insert(waiter, at: earlier.map { $0 + 1 } ?? 0)
         }
     }
 

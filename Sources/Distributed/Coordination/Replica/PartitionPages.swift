@@ -48,7 +48,7 @@ final class PartitionPages: @unchecked Sendable {
         if currentBatch.nanoseconds != messages.now { currentBatch = (messages.now, 0) }
         if currentBatch.stepCount < ReadCursor.stepsPerYield {
             do throws(StorageError) {
-                let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsPerYield)
+                let progress = try reading.writer.fill(from: reading.cursor, stepLimit: PageWriter.stepsPerYield)
                 currentBatch.stepCount += reading.writer.stepCount
                 if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) {
                     spare = reading.writer

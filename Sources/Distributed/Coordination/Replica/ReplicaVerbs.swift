@@ -129,15 +129,15 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     }
 
     public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
-        let place = Int(truncatingIfNeeded: tag)
-        guard place < waiting.count, let (reply, position) = waiting[place] else { return }
+        let slotIndex = Int(truncatingIfNeeded: tag)
+        guard slotIndex < waiting.count, let (reply, position) = waiting[slotIndex] else { return }
         if case .timedOut = end, replica.host.time.monotonicNanoseconds < reply.deadlineNanoseconds {
             // The request has a longer timeout than the configured one.
             if !replica.wait(for: position, self, tag: tag) { writeEnded(tag, .durable) }
             return
         }
-        waiting[place] = nil
-        free.append(place)
+        waiting[slotIndex] = nil
+        free.append(slotIndex)
         switch end {
         case .durable: acknowledge(reply)
         case .failed(let failure): reject(reply, .storage(failure))

@@ -35,11 +35,11 @@ struct RequestPool<Request: PooledRequest> {
     }
 
     mutating func release(_ request: Request) {
-        let place: Int = request.poolIndex
+        let index: Int = request.poolIndex
         usedCount &-= 1
-        guard place != usedCount else { return }
-        all[usedCount].poolIndex = place
-        all.swapAt(place, usedCount)
+        guard index != usedCount else { return }
+        all[usedCount].poolIndex = index
+        all.swapAt(index, usedCount)
     }
 
     /// Frees half of the objects that were not needed since the last call. Call it periodically.

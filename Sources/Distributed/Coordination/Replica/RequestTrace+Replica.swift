@@ -39,9 +39,9 @@ extension RequestTrace {
 
     /// Lists the first few names, and counts the rest.
     private static func list(_ names: [String]) -> String {
-        let shown = 8
-        let rest: Int = names.count - shown
-        return names.prefix(shown).joined(separator: ", ") + (rest > 0 ? " and \(rest) more" : "")
+        let listedLimit = 8
+        let rest: Int = names.count - listedLimit
+        return names.prefix(listedLimit).joined(separator: ", ") + (rest > 0 ? " and \(rest) more" : "")
     }
 
     /// Traces the end of a local read.

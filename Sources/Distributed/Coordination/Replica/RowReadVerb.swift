@@ -116,10 +116,10 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     }
 
     public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
-        let place = Int(truncatingIfNeeded: tag)
-        guard place < waiting.count, let entry = waiting[place] else { return }
-        waiting[place] = nil
-        free.append(place)
+        let slotIndex = Int(truncatingIfNeeded: tag)
+        guard slotIndex < waiting.count, let entry = waiting[slotIndex] else { return }
+        waiting[slotIndex] = nil
+        free.append(slotIndex)
         if case .durable = end {
             sendResponse(entry)
         } else {

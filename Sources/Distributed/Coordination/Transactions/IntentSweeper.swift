@@ -32,9 +32,9 @@ package final class IntentSweeper: Sendable {
 
     /// Sets the configured timeouts. No client is waiting, so values below the defaults are ignored.
     package func configure(_ timeouts: PaxosTimeouts) {
-        let least: PaxosTimeouts = PaxosTimeouts()
+        let defaults: PaxosTimeouts = PaxosTimeouts()
         let own: PaxosTimeouts = PaxosTimeouts(
-            contention: max(least.contention, timeouts.contention), write: max(least.write, timeouts.write))
+            contention: max(defaults.contention, timeouts.contention), write: max(defaults.write, timeouts.write))
         state.withLock { $0.timeouts = own }
     }
 

@@ -104,10 +104,10 @@ final class MutationRelay: ReplyReceiver {
     }
 
     private func take(_ tag: UInt64) -> ReplyAddress? {
-        let place = Int(truncatingIfNeeded: tag)
-        guard place < waiting.count, let reply = waiting[place] else { return nil }
-        waiting[place] = nil
-        free.append(place)
+        let slotIndex = Int(truncatingIfNeeded: tag)
+        guard slotIndex < waiting.count, let reply = waiting[slotIndex] else { return nil }
+        waiting[slotIndex] = nil
+        free.append(slotIndex)
         return reply
     }
 

@@ -150,7 +150,7 @@ extension ShardExecutor {
         asked.command.columns = nil
         asked.omitsDeadRows = coordination.view.messages.formats >= .liveRows
         let (writer, cursor) = (buffers.pageWriter(for: asked), statement.store.unmeteredCursor(asked.command))
-        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)
+        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: ShardExecutor.digestStepLimit)
         turnStepCount &+= writer.stepCount
         guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
         let page: ReadPage = writer.page()

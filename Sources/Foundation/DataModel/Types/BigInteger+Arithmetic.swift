@@ -139,9 +139,9 @@ extension BigInteger {
         for (offset, factor) in left.limbs.enumerated() {
             var carry: UInt64 = 0
             for index in right.limbs.indices {
-                let place: Int = offset + index
-                let total: UInt64 = UInt64(factor) &* UInt64(right.limbs[index]) &+ UInt64(result[place]) &+ carry
-                result[place] = UInt32(truncatingIfNeeded: total)
+                let limbIndex: Int = offset + index
+                let total: UInt64 = UInt64(factor) &* UInt64(right.limbs[index]) &+ UInt64(result[limbIndex]) &+ carry
+                result[limbIndex] = UInt32(truncatingIfNeeded: total)
                 carry = total >> 32
             }
             result[offset + right.limbs.count] = UInt32(truncatingIfNeeded: carry)
@@ -222,20 +222,20 @@ extension BigInteger {
         var quotient: [UInt32] = Array(repeating: 0, count: dividend.count - size + 1)
         let top = UInt64(below[size - 1])
         let second = UInt64(below[size - 2])
-        for place in quotient.indices.reversed() {
-            let high: UInt64 = UInt64(rest[place + size]) << 32 | UInt64(rest[place + size - 1])
+        for limbIndex in quotient.indices.reversed() {
+            let high: UInt64 = UInt64(rest[limbIndex + size]) << 32 | UInt64(rest[limbIndex + size - 1])
             var guess: UInt64 = high / top
             var left: UInt64 = high % top
-            while guess >> 32 != 0 || guess &* second > (left << 32 | UInt64(rest[place + size - 2])) {
+            while guess >> 32 != 0 || guess &* second > (left << 32 | UInt64(rest[limbIndex + size - 2])) {
                 guess -= 1
                 left += top
                 if left >> 32 != 0 { break }
             }
-            if subtract(below, times: guess, from: &rest, at: place) {
+            if subtract(below, times: guess, from: &rest, at: limbIndex) {
                 guess -= 1
-                addBack(below, to: &rest, at: place)
+                addBack(below, to: &rest, at: limbIndex)
             }
-            quotient[place] = UInt32(truncatingIfNeeded: guess)
+            quotient[limbIndex] = UInt32(truncatingIfNeeded: guess)
         }
         var remainder: [UInt32] = []
         for index in 0..<size {
@@ -260,29 +260,29 @@ extension BigInteger {
 
     /// Subtracts a multiple of the divisor. Returns true if the result is negative.
     private static func subtract(
-        _ divisor: [UInt32], times factor: UInt64, from rest: inout [UInt32], at place: Int
+        _ divisor: [UInt32], times factor: UInt64, from rest: inout [UInt32], at limbIndex: Int
     ) -> Bool {
         var carry: UInt64 = 0
         var borrow: Int64 = 0
         for index in divisor.indices {
             let product: UInt64 = factor &* UInt64(divisor[index]) &+ carry
             carry = product >> 32
-            let left: Int64 = Int64(rest[place + index]) - Int64(product & 0xFFFF_FFFF) - borrow
-            rest[place + index] = UInt32(truncatingIfNeeded: left)
+            let left: Int64 = Int64(rest[limbIndex + index]) - Int64(product & 0xFFFF_FFFF) - borrow
+            rest[limbIndex + index] = UInt32(truncatingIfNeeded: left)
             borrow = left < 0 ? 1 : 0
         }
-        let left: Int64 = Int64(rest[place + divisor.count]) - Int64(carry) - borrow
-        rest[place + divisor.count] = UInt32(truncatingIfNeeded: left)
+        let left: Int64 = Int64(rest[limbIndex + divisor.count]) - Int64(carry) - borrow
+        rest[limbIndex + divisor.count] = UInt32(truncatingIfNeeded: left)
         return left < 0
     }
 
-    private static func addBack(_ divisor: [UInt32], to rest: inout [UInt32], at place: Int) {
+    private static func addBack(_ divisor: [UInt32], to rest: inout [UInt32], at limbIndex: Int) {
         var carry: UInt64 = 0
         for index in divisor.indices {
-            let total: UInt64 = UInt64(rest[place + index]) + UInt64(divisor[index]) + carry
-            rest[place + index] = UInt32(truncatingIfNeeded: total)
+            let total: UInt64 = UInt64(rest[limbIndex + index]) + UInt64(divisor[index]) + carry
+            rest[limbIndex + index] = UInt32(truncatingIfNeeded: total)
             carry = total >> 32
         }
-        rest[place + divisor.count] = UInt32(truncatingIfNeeded: UInt64(rest[place + divisor.count]) + carry)
+        rest[limbIndex + divisor.count] = UInt32(truncatingIfNeeded: UInt64(rest[limbIndex + divisor.count]) + carry)
     }
 }

@@ -13,9 +13,9 @@ extension BigInteger {
         for (index, digit) in digits.enumerated() {
             carry = carry * 10 + UInt64(digit)
             guard (digits.count - 1 - index).isMultiple(of: BigInteger.chunkDigitCount) else { continue }
-            for place in words.indices {
-                let product: UInt128 = UInt128(words[place]) &* UInt128(BigInteger.chunkBase) &+ UInt128(carry)
-                words[place] = UInt64(truncatingIfNeeded: product)
+            for wordIndex in words.indices {
+                let product: UInt128 = UInt128(words[wordIndex]) &* UInt128(BigInteger.chunkBase) &+ UInt128(carry)
+                words[wordIndex] = UInt64(truncatingIfNeeded: product)
                 carry = UInt64(truncatingIfNeeded: product &>> 64)
             }
             if carry > 0 { words.append(carry) }
@@ -36,10 +36,10 @@ extension BigInteger {
         while !words.isEmpty {
             // Two divisions in one pass, which the CPU overlaps.
             var (low, high): (UInt64, UInt64) = (0, 0)
-            var place: Int = words.count
-            while place > 0 {
-                place &-= 1
-                words[place] = BigInteger.divideByBase(&high, BigInteger.divideByBase(&low, words[place]))
+            var wordIndex: Int = words.count
+            while wordIndex > 0 {
+                wordIndex &-= 1
+                words[wordIndex] = BigInteger.divideByBase(&high, BigInteger.divideByBase(&low, words[wordIndex]))
             }
             while words.last == 0 { words.removeLast() }
             BigInteger.appendDigits(of: low, to: &reversed)

@@ -30,10 +30,10 @@ package struct BigInteger: Hashable, Sendable {
         var end = count
         while end > 0 {
             var limb: UInt32 = 0
-            for place in 0..<4 {
-                let offset: Int = end - 1 - place
+            for index in 0..<4 {
+                let offset: Int = end - 1 - index
                 let byte: UInt8 = (offset >= 0 ? bytes.byte(at: offset) : fill) ^ fill
-                limb |= UInt32(byte) << UInt32(place * 8)
+                limb |= UInt32(byte) << UInt32(index * 8)
             }
             let sum: UInt64 = UInt64(limb) + carry
             limbs.append(UInt32(truncatingIfNeeded: sum))
@@ -53,7 +53,7 @@ package struct BigInteger: Hashable, Sendable {
         for limb in limbs {
             let sum: UInt64 = UInt64(isNegative ? ~limb : limb) + carry
             carry = sum >> 32
-            for place in 0..<4 { bytes.append(UInt8(truncatingIfNeeded: sum >> UInt64(place * 8))) }
+            for index in 0..<4 { bytes.append(UInt8(truncatingIfNeeded: sum >> UInt64(index * 8))) }
         }
         bytes.append(isNegative ? 0xFF : 0)
         bytes.reverse()
@@ -119,7 +119,7 @@ package struct BigInteger: Hashable, Sendable {
     /// The shortest two's complement of a number.
     static func bytes(of number: Int64) -> [UInt8] {
         var bytes: [UInt8] = []
-        for place in 0..<8 { bytes.append(UInt8(truncatingIfNeeded: number >> Int64(56 - place * 8))) }
+        for index in 0..<8 { bytes.append(UInt8(truncatingIfNeeded: number >> Int64(56 - index * 8))) }
         return [UInt8](copying: shortest(bytes.span.bytes))
     }
 

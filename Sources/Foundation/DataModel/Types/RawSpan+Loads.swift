@@ -62,29 +62,29 @@ extension RawSpan {
     private func lengthOfUTF8Sequence(at offset: Int) -> Int {
         let first: UInt8 = byte(at: offset)
         let length: Int
-        var least: UInt8 = 0x80
-        var most: UInt8 = 0xBF
+        var secondByteMinimum: UInt8 = 0x80
+        var secondByteMaximum: UInt8 = 0xBF
         switch first {
         case 0xC2...0xDF: length = 2
         case 0xE0:
             length = 3
-            least = 0xA0
+            secondByteMinimum = 0xA0
         case 0xED:
             length = 3
-            most = 0x9F
+            secondByteMaximum = 0x9F
         case 0xE1...0xEF: length = 3
         case 0xF0:
             length = 4
-            least = 0x90
+            secondByteMinimum = 0x90
         case 0xF4:
             length = 4
-            most = 0x8F
+            secondByteMaximum = 0x8F
         case 0xF1...0xF3: length = 4
         default: return 0
         }
         guard offset &+ length <= byteCount else { return 0 }
         let second: UInt8 = byte(at: offset &+ 1)
-        guard second >= least, second <= most else { return 0 }
+        guard second >= secondByteMinimum, second <= secondByteMaximum else { return 0 }
         for index in 2..<max(2, length) where byte(at: offset &+ index) & 0xC0 != 0x80 { return 0 }
         return length
     }

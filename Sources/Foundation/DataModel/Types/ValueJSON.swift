@@ -82,8 +82,9 @@ extension CQLType {
         case .userDefined(let type, _):
             var reader = TupleReader(bytes)
             for (name, field) in zip(type.fieldNames, type.fieldTypes) {
-                let shown: String = name == name.lowercased() ? name : "\"\(name)\""
-                texts.append("\(JSONValue.quoted(shown)): \(field.json(of: try reader.next(), isLossless: isLossless))")
+                let quotedName: String = name == name.lowercased() ? name : "\"\(name)\""
+                texts.append(
+                    "\(JSONValue.quoted(quotedName)): \(field.json(of: try reader.next(), isLossless: isLossless))")
             }
             return "{\(texts.joined(separator: ", "))}"
         case .vector(let element, let dimension):

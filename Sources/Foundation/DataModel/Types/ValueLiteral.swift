@@ -112,10 +112,10 @@ extension CQLType {
     }
 
     private static func ascii(_ text: String) throws(InvalidValue) -> [UInt8] {
-        if let stranger = text.unicodeScalars.first(where: { !$0.isASCII }) {
+        if let nonASCII = text.unicodeScalars.first(where: { !$0.isASCII }) {
             throw InvalidValue(
                 "Invalid ASCII character in string literal: java.nio.charset.UnmappableCharacterException: "
-                    + "Input length = \(String(stranger).utf16.count)")
+                    + "Input length = \(String(nonASCII).utf16.count)")
         }
         return Array(text.utf8)
     }

@@ -183,8 +183,9 @@ public struct ValueValidator: Sendable {
         case .timeuuid where count == 16: return InvalidValue("Invalid version for TimeUUID type.")
         case .uuid, .timeuuid: return InvalidValue("UUID should be 16 or 0 bytes (\(count))")
         case .inet:
-            let shown: Int = min(count, 64)
-            return InvalidValue("Expected 4 or 16 byte inetaddress; got \(bytes.extracting(0..<shown).hexadecimal)")
+            let printedByteCount: Int = min(count, 64)
+            return InvalidValue(
+                "Expected 4 or 16 byte inetaddress; got \(bytes.extracting(0..<printedByteCount).hexadecimal)")
         case .decimal where count < 4: return InvalidValue("Expected 0 or at least 4 bytes")
         default:
             return InvalidValue("Expected at most \(ValueValidator.maximumIntegerByteCount) bytes of digits (\(count))")

@@ -226,12 +226,12 @@ public struct ByteWriter: ~Copyable {
     @inline(never)
     @usableFromInline
     mutating func grow(_ extra: Int) {
-        let wanted: Int = max(16, used + extra, capacity * 2)
-        let larger = UnsafeMutableRawPointer.allocate(byteCount: wanted, alignment: 16)
+        let newCapacity: Int = max(16, used + extra, capacity * 2)
+        let larger = UnsafeMutableRawPointer.allocate(byteCount: newCapacity, alignment: 16)
         unsafe larger.copyMemory(from: base, byteCount: used)
         if capacity > 0 { base.deallocate() }
         base = larger
-        capacity = wanted
+        capacity = newCapacity
     }
 
     @inline(never)

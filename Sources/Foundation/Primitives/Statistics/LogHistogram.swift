@@ -94,11 +94,11 @@ public struct LogHistogram: Sendable, Hashable {
     /// - Parameter share: 0 to 1.
     public func percentile(_ share: Double) -> UInt64 {
         guard count > 0 else { return 0 }
-        let wanted = UInt64((Double(count) * Swift.min(Swift.max(share, 0), 1)).rounded(.up))
+        let targetRank = UInt64((Double(count) * Swift.min(Swift.max(share, 0), 1)).rounded(.up))
         var seen: UInt64 = 0
         for bucket in counts.indices {
             seen &+= counts[bucket]
-            if seen >= Swift.max(1, wanted) { return Swift.min(LogHistogram.upperBound(of: bucket), maximum) }
+            if seen >= Swift.max(1, targetRank) { return Swift.min(LogHistogram.upperBound(of: bucket), maximum) }
         }
         return maximum
     }

@@ -9,10 +9,10 @@ package enum Base64 {
         while start < bytes.count {
             let group: ArraySlice<UInt8> = bytes[start..<min(start + 3, bytes.count)]
             var bits: UInt32 = 0
-            for place in 0..<3 { bits = bits << 8 | UInt32(place < group.count ? group[start + place] : 0) }
-            for place in 0..<4 {
+            for index in 0..<3 { bits = bits << 8 | UInt32(index < group.count ? group[start + index] : 0) }
+            for index in 0..<4 {
                 text.append(
-                    place <= group.count ? alphabet[Int(bits >> UInt32(18 - 6 * place) & 63)] : UInt8(ascii: "="))
+                    index <= group.count ? alphabet[Int(bits >> UInt32(18 - 6 * index) & 63)] : UInt8(ascii: "="))
             }
             start += 3
         }

@@ -10,9 +10,9 @@ package struct UndecodableText: Error, Equatable, Sendable, CustomStringConverti
 
     package var description: String {
         let digits: String = String(byte, radix: 16, uppercase: true)
-        let place =
+        let location =
             "line \(line), column \(column): the byte 0x\(byte < 16 ? "0" : "")\(digits) is not \(encoding.rawValue)"
-        return likelyEncoding.map { place + "; the text is probably \($0.rawValue)" } ?? place
+        return likelyEncoding.map { location + "; the text is probably \($0.rawValue)" } ?? location
     }
 }
 
@@ -119,8 +119,8 @@ package struct TextDecoder {
         for back in 1...3 where back <= bytes.count {
             let byte: UInt8 = bytes[bytes.count - back]
             if byte & 0xC0 == 0x80 { continue }
-            let wanted: Int = byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : byte >= 0xC0 ? 2 : 1
-            return wanted > back ? bytes.count - back : bytes.count
+            let sequenceLength: Int = byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : byte >= 0xC0 ? 2 : 1
+            return sequenceLength > back ? bytes.count - back : bytes.count
         }
         return bytes.count
     }

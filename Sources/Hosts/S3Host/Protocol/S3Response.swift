@@ -18,8 +18,8 @@ struct S3Response: Sendable {
         let error: XMLElement? = root?.name == "Error" ? root : nil
         self.errorCode = http.status == 416 ? "InvalidRange" : error?["Code"]
         if isSuccess && error == nil || request.expectedErrors.contains(errorCode ?? "") { return }
-        let words: [String?] = ["HTTP \(http.status)", errorCode, error?["Message"]]
-        let reason: String = words.compactMap(\.self).joined(separator: ": ")
+        let details: [String?] = ["HTTP \(http.status)", errorCode, error?["Message"]]
+        let reason: String = details.compactMap(\.self).joined(separator: ": ")
         throw AttemptFailure(failureKind, reason + (reason.hasSuffix(".") ? "" : ".") + advice)
     }
 

@@ -106,8 +106,8 @@ final class StoredFile {
 
     /// Makes one change durable and leaves earlier ones pending.
     func makeDurable(only sequence: UInt64) {
-        guard let place = pending.firstIndex(where: { $0.sequence == sequence }) else { return }
-        apply(pending.remove(at: place).change)
+        guard let index = pending.firstIndex(where: { $0.sequence == sequence }) else { return }
+        apply(pending.remove(at: index).change)
     }
 
     /// Models a failed sync: the kernel marks the dirty pages clean, so they stay readable but no later sync writes

@@ -79,12 +79,12 @@ final class MountedDisk: Disk, @unchecked Sendable {
 
     func remove(_ path: String) async throws(DiskError) {
         try await perform("remove", path) { () throws(DiskError) in
-            let place = try disk.parentAndName(of: path)
-            guard let entry = place.directory.names[place.name] else { throw .notFound(path: path) }
+            let location = try disk.parentAndName(of: path)
+            guard let entry = location.directory.names[location.name] else { throw .notFound(path: path) }
             if case .directory(let directory) = entry, !directory.names.isEmpty {
                 throw .failed(path: path, code: SystemErrorNumber.directoryNotEmpty, reason: "Directory not empty")
             }
-            disk.changeNames(.remove(place.directory, place.name, entry))
+            disk.changeNames(.remove(location.directory, location.name, entry))
         }
     }
 
@@ -138,8 +138,8 @@ final class MountedDisk: Disk, @unchecked Sendable {
     func open(_ path: String, _ mode: DiskOpenMode) async throws(DiskError) -> any DiskFile {
         let file: StoredFile = try await perform("open", path) { () throws(DiskError) in
             if mode == .read || mode == .readFromMedium { return try disk.file(at: path) }
-            let place = try disk.parentAndName(of: path)
-            switch place.directory.names[place.name] {
+            let location = try disk.parentAndName(of: path)
+            switch location.directory.names[location.name] {
             case .directory:
                 throw .failed(path: path, code: SystemErrorNumber.isADirectory, reason: "Is a directory")
             case .file(let file):
@@ -149,7 +149,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
                 }
             case nil:
                 let file = StoredFile()
-                disk.changeNames(.add(place.directory, place.name, .file(file)))
+                disk.changeNames(.add(location.directory, location.name, .file(file)))
                 return file
             }
         }
@@ -160,8 +160,8 @@ final class MountedDisk: Disk, @unchecked Sendable {
     func openLog(_ path: String, byteCount: Int, access: LogAccess) async throws(DiskError) -> any LogFile {
         let opened: (file: StoredFile, through: UInt64) = try await perform("openLog", path) { () throws(DiskError) in
             guard byteCount > 0 else { throw .invalid(path) }
-            let place = try disk.parentAndName(of: path)
-            switch place.directory.names[place.name] {
+            let location = try disk.parentAndName(of: path)
+            switch location.directory.names[location.name] {
             case .directory:
                 throw .failed(path: path, code: SystemErrorNumber.isADirectory, reason: "Is a directory")
             case .file(let file):
@@ -172,7 +172,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
             case nil:
                 guard byteCount <= disk.freeByteCount else { throw .outOfSpace(path: path) }
                 let file = StoredFile()
-                disk.changeNames(.add(place.directory, place.name, .file(file)))
+                disk.changeNames(.add(location.directory, location.name, .file(file)))
                 let sequence: UInt64 = disk.nextChange()
                 file.resize(to: byteCount, sequence: sequence)
                 return (file, sequence)

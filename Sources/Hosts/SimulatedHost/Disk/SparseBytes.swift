@@ -13,16 +13,16 @@ struct SparseBytes {
 
     /// Truncates or zero-extends the file to `count` bytes.
     mutating func resize(to count: Int) {
-        let wanted: Int = (count + SparseBytes.pageByteCount - 1) / SparseBytes.pageByteCount
+        let pageCount: Int = (count + SparseBytes.pageByteCount - 1) / SparseBytes.pageByteCount
         if count < byteCount {
-            pages.removeLast(pages.count - wanted)
+            pages.removeLast(pages.count - pageCount)
             let kept: Int = count % SparseBytes.pageByteCount
-            if kept > 0, var page = pages[wanted - 1] {
+            if kept > 0, var page = pages[pageCount - 1] {
                 for index in kept..<SparseBytes.pageByteCount { page[index] = 0 }
-                pages[wanted - 1] = page
+                pages[pageCount - 1] = page
             }
-        } else if wanted > pages.count {
-            pages.append(contentsOf: repeatElement(nil, count: wanted - pages.count))
+        } else if pageCount > pages.count {
+            pages.append(contentsOf: repeatElement(nil, count: pageCount - pages.count))
         }
         byteCount = count
     }

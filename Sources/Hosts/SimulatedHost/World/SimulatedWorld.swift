@@ -143,11 +143,11 @@ package final class SimulatedWorld: @unchecked Sendable {
         // Timers of a suspended lane fire without making it ready, so keep advancing.
         while ready.isEmpty, nextDueNanoseconds != nil { advance() }
         guard !ready.isEmpty else { return false }
-        let place: Int = ready.count == 1 ? 0 : scheduling.below(ready.count)
-        let lane: Lane = ready[place]
+        let index: Int = ready.count == 1 ? 0 : scheduling.below(ready.count)
+        let lane: Lane = ready[index]
         guard let job = lane.removeFirst() else { return true }
         if lane.isEmpty {
-            ready.swapAt(place, ready.count - 1)
+            ready.swapAt(index, ready.count - 1)
             ready.removeLast()
         }
         stepCount += 1

@@ -29,10 +29,12 @@ final class DirectReadFile: DiskFile {
             guard descriptor.beginUse() else { throw .closed(path: path) }
             defer { descriptor.endUse() }
             guard count >= 0, offset >= 0 else { throw .system(EINVAL, path) }
-            let wanted: Int = min(count, max(0, byteCount - offset))
-            guard wanted > 0, let direct else { return try readBytes(descriptor.number, count, at: offset, path: path) }
+            let readByteCount: Int = min(count, max(0, byteCount - offset))
+            guard readByteCount > 0, let direct else {
+                return try readBytes(descriptor.number, count, at: offset, path: path)
+            }
             do throws(DiskError) {
-                return try read(wanted, at: offset, direct.number)
+                return try read(readByteCount, at: offset, direct.number)
             } catch {
                 guard case .failed(_, EINVAL, _) = error else { throw error }
                 // The file system allowed opening the file for direct I/O, but rejects direct reads.

@@ -72,10 +72,10 @@ func sizeOfFile(_ descriptor: Int32, path: String) throws(DiskError) -> Int {
 func readBytes(_ descriptor: Int32, _ count: Int, at offset: Int, path: String) throws(DiskError) -> [UInt8] {
     guard count >= 0, offset >= 0 else { throw .system(EINVAL, path) }
     let available: Int = max(0, try sizeOfFile(descriptor, path: path) - offset)
-    let wanted: Int = min(count, available)
-    guard wanted > 0 else { return [] }
+    let readByteCount: Int = min(count, available)
+    guard readByteCount > 0 else { return [] }
     var failure: DiskError?
-    let bytes = [UInt8](unsafeUninitializedCapacity: wanted) { buffer, initialized in
+    let bytes = [UInt8](unsafeUninitializedCapacity: readByteCount) { buffer, initialized in
         do throws(DiskError) {
             initialized = try readFully(descriptor, into: UnsafeMutableRawBufferPointer(buffer), at: offset, path: path)
         } catch {

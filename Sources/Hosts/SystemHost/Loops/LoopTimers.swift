@@ -44,12 +44,12 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
             restoreHeapOrder(heap.count - 1)
         }
 
-        mutating func remove(at place: Int) -> Timer? {
-            guard heap.indices.contains(place) else { return nil }
-            exchange(place, heap.count - 1)
+        mutating func remove(at index: Int) -> Timer? {
+            guard heap.indices.contains(index) else { return nil }
+            exchange(index, heap.count - 1)
             let timer: Timer = heap.removeLast().timer
             timer.heapIndex = -1
-            if place < heap.count { restoreHeapOrder(place) }
+            if index < heap.count { restoreHeapOrder(index) }
             return timer
         }
 
@@ -61,17 +61,17 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         }
 
         private mutating func restoreHeapOrder(_ start: Int) {
-            var place: Int = start
-            while place > 0, heap[place].order < heap[(place - 1) / 2].order {
-                exchange(place, (place - 1) / 2)
-                place = (place - 1) / 2
+            var index: Int = start
+            while index > 0, heap[index].order < heap[(index - 1) / 2].order {
+                exchange(index, (index - 1) / 2)
+                index = (index - 1) / 2
             }
-            while 2 * place + 1 < heap.count {
-                var child: Int = 2 * place + 1
+            while 2 * index + 1 < heap.count {
+                var child: Int = 2 * index + 1
                 if child + 1 < heap.count, heap[child + 1].order < heap[child].order { child += 1 }
-                guard heap[child].order < heap[place].order else { return }
-                exchange(place, child)
-                place = child
+                guard heap[child].order < heap[index].order else { return }
+                exchange(index, child)
+                index = child
             }
         }
 

@@ -164,10 +164,10 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     // MARK: Receiving
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        let began: UInt64 = SystemTime.coarseNanoseconds
-        systemLoop.queue.lastReadNanoseconds = began
+        let startNanoseconds: UInt64 = SystemTime.coarseNanoseconds
+        systemLoop.queue.lastReadNanoseconds = startNanoseconds
         read(unwrapInboundIn(data))
-        systemLoop.watch.check("requests", SystemTime.coarseNanoseconds &- began)
+        systemLoop.watch.check("requests", SystemTime.coarseNanoseconds &- startNanoseconds)
     }
 
     private func read(_ buffer: ByteBuffer) {
@@ -181,20 +181,24 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         }
         hasDeliveredInput = true
         buffer.withUnsafeReadableBytes { bytes in
-            let used: Int = owner.received(bytes)
-            require(used >= 0 && used <= bytes.count, "a handler consumes at most the bytes that it received")
-            if used < bytes.count {
+            let consumedByteCount: Int = owner.received(bytes)
+            require(
+                consumedByteCount >= 0 && consumedByteCount <= bytes.count,
+                "a handler consumes at most the bytes that it received")
+            if consumedByteCount < bytes.count {
                 held.clear()
-                held.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[used...]))
+                held.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[consumedByteCount...]))
             }
         }
     }
 
     private func deliverHeldInput(to owner: any ConnectionHandler) {
         hasDeliveredInput = true
-        let used: Int = held.withUnsafeReadableBytes { owner.received($0) }
-        require(used >= 0 && used <= held.readableBytes, "a handler consumes at most the bytes that it received")
-        held.moveReaderIndex(forwardBy: used)
+        let consumedByteCount: Int = held.withUnsafeReadableBytes { owner.received($0) }
+        require(
+            consumedByteCount >= 0 && consumedByteCount <= held.readableBytes,
+            "a handler consumes at most the bytes that it received")
+        held.moveReaderIndex(forwardBy: consumedByteCount)
         if held.readableBytes == 0 {
             if held.capacity > SystemConnection.retainedByteCount { held = ByteBuffer() } else { held.clear() }
         } else {
@@ -303,7 +307,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        let ended: (any ConnectionHandler)? = owner
+        let formerOwner: (any ConnectionHandler)? = owner
         owner = nil
         makeHandler = nil
         self.context = nil
@@ -312,7 +316,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         sending = ByteBuffer()
         ready?.fail(lastError ?? .closed)
         ready = nil
-        ended?.closed(lastError)
+        formerOwner?.closed(lastError)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {

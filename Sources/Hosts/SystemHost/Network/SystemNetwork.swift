@@ -30,8 +30,9 @@ struct SystemNetwork: Network {
         let security: (any ChannelSecurity)? = try channelSecurity(security)
         if chosen.count == 1 || chosen.count == loops.count {
             let children: any EventLoopGroup = chosen.count == 1 ? first.eventLoop : group
-            let place = ListeningSocketOptions(loop: first, children: children, isShared: false, security: security)
-            let channel = try await bind(address, place, makeHandler)
+            let socketOptions = ListeningSocketOptions(
+                loop: first, children: children, isShared: false, security: security)
+            let channel = try await bind(address, socketOptions, makeHandler)
             return try SystemListener(channels: [channel])
         }
         // NIO distributes connections over either one loop or all of them. For a subset, each loop gets its own socket
@@ -40,9 +41,9 @@ struct SystemNetwork: Network {
         var bound: Environment.SocketAddress = address
         for loop in chosen {
             do throws(NetworkError) {
-                let place = ListeningSocketOptions(
+                let socketOptions = ListeningSocketOptions(
                     loop: loop, children: loop.eventLoop, isShared: true, security: security)
-                channels.append(try await bind(bound, place, makeHandler))
+                channels.append(try await bind(bound, socketOptions, makeHandler))
             } catch {
                 for channel in channels { channel.close(promise: nil) }
                 throw error
@@ -64,18 +65,18 @@ struct SystemNetwork: Network {
     }
 
     private func bind(
-        _ address: Environment.SocketAddress, _ place: ListeningSocketOptions,
+        _ address: Environment.SocketAddress, _ socketOptions: ListeningSocketOptions,
         _ makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Channel {
         let loops: [SystemLoop] = self.loops
-        let security: (any ChannelSecurity)? = place.security
+        let security: (any ChannelSecurity)? = socketOptions.security
         let target: NIOCore.SocketAddress = try native(address)
         do {
-            return try await ServerBootstrap(group: place.loop.eventLoop, childGroup: place.children)
+            return try await ServerBootstrap(group: socketOptions.loop.eventLoop, childGroup: socketOptions.children)
                 .serverChannelOption(.backlog, value: 1_024)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .serverChannelOption(
-                    .socket(SocketOptionLevel(SOL_SOCKET), SO_REUSEPORT), value: place.isShared ? 1 : 0
+                    .socket(SocketOptionLevel(SOL_SOCKET), SO_REUSEPORT), value: socketOptions.isShared ? 1 : 0
                 )
                 .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
                 .childChannelOption(.socketOption(.so_keepalive), value: 1)

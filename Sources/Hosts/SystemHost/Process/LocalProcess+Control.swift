@@ -47,8 +47,8 @@ extension LocalProcess {
     package static func commandLine(of process: Int32) -> [String]? {
         guard process > 0, let bytes = try? SmallFiles.read("/proc/\(process)/cmdline", limit: 1 << 20), !bytes.isEmpty
         else { return nil }
-        let words: [ArraySlice<UInt8>] = bytes.split(separator: 0, omittingEmptySubsequences: false)
-        return words.dropLast(bytes.last == 0 ? 1 : 0).map { String(decoding: $0, as: UTF8.self) }
+        let arguments: [ArraySlice<UInt8>] = bytes.split(separator: 0, omittingEmptySubsequences: false)
+        return arguments.dropLast(bytes.last == 0 ? 1 : 0).map { String(decoding: $0, as: UTF8.self) }
     }
 
     /// Sends a signal. Returns false if the process does not exist or belongs to another user.

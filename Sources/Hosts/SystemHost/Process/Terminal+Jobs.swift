@@ -11,8 +11,8 @@ extension Terminal {
         let shell: String = "/bin/sh"
         // The trap keeps the shell waiting when the command handles Ctrl-C.
         let texts: [String] = [shell, "-c", "trap : INT; \(command) \"$1\"", "sh", argument]
-        let words: [UnsafeMutablePointer<CChar>?] = texts.map { strdup($0) } + [nil]
-        defer { for word in words { free(word) } }
+        let arguments: [UnsafeMutablePointer<CChar>?] = texts.map { strdup($0) } + [nil]
+        defer { for word in arguments { free(word) } }
         // The child would inherit the signals that this thread blocks or ignores.
         var attributes: posix_spawnattr_t = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
@@ -24,7 +24,7 @@ extension Terminal {
         posix_spawnattr_setsigdefault(&attributes, &signals)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
         var process: pid_t = 0
-        let failure: Int32 = posix_spawn(&process, shell, nil, &attributes, words, environ)
+        let failure: Int32 = posix_spawn(&process, shell, nil, &attributes, arguments, environ)
         if failure != 0 { throw .system(failure, shell) }
         var status: Int32 = 0
         if retrying({ waitpid(process, &status, 0) }) < 0 { throw .last(shell) }

@@ -66,8 +66,8 @@ package final class Terminal: Sendable {
 
     /// Whether input arrives within `milliseconds`. Distinguishes the Escape key from the start of an escape sequence.
     package static func hasInput(withinMilliseconds milliseconds: Int32) -> Bool {
-        var wanted = pollfd(fd: Stream.input.rawValue, events: Int16(POLLIN), revents: 0)
-        return poll(&wanted, 1, milliseconds) > 0
+        var pollRequest = pollfd(fd: Stream.input.rawValue, events: Int16(POLLIN), revents: 0)
+        return poll(&pollRequest, 1, milliseconds) > 0
     }
 
     /// Writes all of `text`. Returns false on failure, such as a closed pipe.
@@ -101,8 +101,8 @@ package final class Terminal: Sendable {
         while true {
             let count: Int = retrying(call)
             guard count < 0, errno == EAGAIN else { return count }
-            var wanted: pollfd = pollfd(fd: stream.rawValue, events: Int16(event), revents: 0)
-            _ = poll(&wanted, 1, -1)
+            var pollRequest: pollfd = pollfd(fd: stream.rawValue, events: Int16(event), revents: 0)
+            _ = poll(&pollRequest, 1, -1)
         }
     }
 }

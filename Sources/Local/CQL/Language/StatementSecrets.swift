@@ -94,26 +94,26 @@ package enum StatementSecrets {
     /// Returns a role definition with its passwords masked and its comments removed, or nil if it has neither.
     private static func masked(_ lexer: Lexer, nameIndex: Int) -> String? {
         let lexemes: [Lexeme] = lexer.lexemes
-        var shown: [UInt8] = []
+        var output: [UInt8] = []
         var isChanged = false
         var end = 0
         for (index, lexeme) in lexemes.enumerated() {
             let gap: ArraySlice<UInt8> = lexer.bytes[end..<Int(lexeme.start)]
             end = Int(lexeme.end)
             if gap.allSatisfy(Lexer.isWhitespace) {
-                shown += gap
+                output += gap
             } else {
-                if index > 0, lexeme.kind != .end { shown.append(UInt8(ascii: " ")) }
+                if index > 0, lexeme.kind != .end { output.append(UInt8(ascii: " ")) }
                 isChanged = true
             }
             if index > nameIndex, isText(lexeme), isSecret(behind: lexemes[index - 1], lexemes[index - 2]) {
-                shown += Array("'\(mask)'".utf8)
+                output += Array("'\(mask)'".utf8)
                 isChanged = true
             } else {
-                shown += lexer.bytes[lexeme.range]
+                output += lexer.bytes[lexeme.range]
             }
         }
-        return isChanged ? String(decoding: shown, as: UTF8.self) : nil
+        return isChanged ? String(decoding: output, as: UTF8.self) : nil
     }
 
     private static func isText(_ lexeme: Lexeme) -> Bool { lexeme.kind == .string || lexeme.kind == .dollarString }

@@ -6,21 +6,21 @@ package enum StatementShape {
     /// - Parameter byteLimit: the size that the result is truncated to.
     package static func of(_ text: String, byteLimit: Int = 1_000) -> String {
         let lexer = Lexer(Array(StatementSecrets.redacted(text).utf8.prefix(byteLimit * 4)))
-        var shown: [UInt8] = []
+        var output: [UInt8] = []
         var end = 0
         // Omit invalid input, which may be an unterminated value.
-        for lexeme in lexer.lexemes where shown.count < byteLimit && lexeme.kind != .end && lexeme.kind != .invalid {
+        for lexeme in lexer.lexemes where output.count < byteLimit && lexeme.kind != .end && lexeme.kind != .invalid {
             let gap: ArraySlice<UInt8> = lexer.bytes[end..<Int(lexeme.start)]
             // Drop comments, which may contain anything.
-            if !gap.isEmpty, !shown.isEmpty { shown.append(UInt8(ascii: " ")) }
+            if !gap.isEmpty, !output.isEmpty { output.append(UInt8(ascii: " ")) }
             end = Int(lexeme.end)
             switch lexeme.kind {
             case .string, .dollarString, .integer, .float, .boolean, .duration, .blob, .uuid, .negativeNaN,
                 .negativeInfinity:
-                shown.append(UInt8(ascii: "?"))
-            default: shown += lexer.bytes[lexeme.range]
+                output.append(UInt8(ascii: "?"))
+            default: output += lexer.bytes[lexeme.range]
             }
         }
-        return String(decoding: shown.prefix(byteLimit), as: UTF8.self)
+        return String(decoding: output.prefix(byteLimit), as: UTF8.self)
     }
 }

@@ -233,10 +233,10 @@ package final class GossipLoop: @unchecked Sendable {
     }
 
     private func ping(_ id: NodeID) {
-        let question: [UInt8] = message().bytes
+        let request: [UInt8] = message().bytes
         background.run("ping", on: loop) { [weak self, messenger, settings] in
             do {
-                let bytes = try await messenger.request(.ping, question, to: id, timeout: settings.responseTimeout)
+                let bytes = try await messenger.request(.ping, request, to: id, timeout: settings.responseTimeout)
                 guard let self else { return }
                 guard let answer = decoded(bytes), isRunning else { return carryOut(watch.unanswered(id)) }
                 carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))

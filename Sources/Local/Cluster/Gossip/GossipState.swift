@@ -189,9 +189,9 @@ package struct GossipState: Sendable {
     }
 
     private mutating func merge(_ news: EndpointState, _ events: inout [Event]) {
-        let place: Int = GossipState.insertionIndex(of: news.id, in: endpoints)
-        let isKnown: Bool = place < endpoints.count && endpoints[place].id == news.id
-        let former: EndpointState? = isKnown ? endpoints[place] : nil
+        let index: Int = GossipState.insertionIndex(of: news.id, in: endpoints)
+        let isKnown: Bool = index < endpoints.count && endpoints[index].id == news.id
+        let former: EndpointState? = isKnown ? endpoints[index] : nil
         let isSameLife: Bool = former?.heartbeat.generation == news.heartbeat.generation
         if let former {
             if news.heartbeat.generation < former.heartbeat.generation { return }
@@ -201,7 +201,7 @@ package struct GossipState: Sendable {
         merged.version = news.version
         merged.heartbeat = max(merged.heartbeat, news.heartbeat)
         for entry in news.entries { merged.put(entry) }
-        if isKnown { endpoints[place] = merged } else { endpoints.insert(merged, at: place) }
+        if isKnown { endpoints[index] = merged } else { endpoints.insert(merged, at: index) }
         if merged.hasStopped {
             events.append(.stopped(news.id, merged.heartbeat))
         } else {
@@ -233,8 +233,8 @@ package struct GossipState: Sendable {
     }
 
     private func index(of id: NodeID) -> Int? {
-        let place: Int = GossipState.insertionIndex(of: id, in: endpoints)
-        return place < endpoints.count && endpoints[place].id == id ? place : nil
+        let index: Int = GossipState.insertionIndex(of: id, in: endpoints)
+        return index < endpoints.count && endpoints[index].id == id ? index : nil
     }
 
     private static func insertionIndex(of id: NodeID, in endpoints: [EndpointState]) -> Int {

@@ -138,22 +138,22 @@ final class LivenessTable: @unchecked Sendable {
     /// Returns 0 for an unknown node.
     static func state(of id: NodeID, in address: Address) -> UInt64 {
         let mask: UInt64 = address.pointee.high
-        var place: UInt64 = hash(id) & mask
+        var slotIndex: UInt64 = hash(id) & mask
         while true {
-            let slot: Address = address + 1 + Int(truncatingIfNeeded: place)
+            let slot: Address = address + 1 + Int(truncatingIfNeeded: slotIndex)
             let state: UInt64 = slot.pointee.state.load(ordering: .acquiring)
             if state == 0 { return 0 }
             if slot.pointee.low == id.uuid.low, slot.pointee.high == id.uuid.high { return state }
-            place = (place &+ 1) & mask
+            slotIndex = (slotIndex &+ 1) & mask
         }
     }
 
     /// Sets a node's state. Returns false if the table must grow first. A quarter of the slots always stay empty, so
     /// that every probe sequence ends.
     func set(_ id: NodeID, to state: UInt64) -> Bool {
-        var place: UInt64 = LivenessTable.hash(id) & UInt64(slotCount - 1)
+        var slotIndex: UInt64 = LivenessTable.hash(id) & UInt64(slotCount - 1)
         while true {
-            let slot: Address = address + 1 + Int(truncatingIfNeeded: place)
+            let slot: Address = address + 1 + Int(truncatingIfNeeded: slotIndex)
             let isEmpty: Bool = slot.pointee.state.load(ordering: .relaxed) == 0
             if isEmpty {
                 guard (usedCount + 1) * 4 <= slotCount * 3 else { return false }
@@ -165,7 +165,7 @@ final class LivenessTable: @unchecked Sendable {
                 slot.pointee.state.store(state, ordering: .releasing)
                 return true
             }
-            place = (place &+ 1) & UInt64(slotCount - 1)
+            slotIndex = (slotIndex &+ 1) & UInt64(slotCount - 1)
         }
     }
 

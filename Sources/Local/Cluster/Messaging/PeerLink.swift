@@ -127,21 +127,23 @@ public final class PeerLink: @unchecked Sendable {
     }
 
     /// Begins the response to a request. Returns false if it cannot be sent.
-    func beginResponse(_ place: ReplyAddress, _ flags: UInt8) -> Bool {
+    func beginResponse(_ replyAddress: ReplyAddress, _ flags: UInt8) -> Bool {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else {
-            if outcome == .overloaded, place.verbNumber == Verb.readRange.rawValue { refuseAsFull(place) }
+            if outcome == .overloaded, replyAddress.verbNumber == Verb.readRange.rawValue { refuseAsFull(replyAddress) }
             return false
         }
-        start(place.verbNumber, flags, place.id, 0, place.deadlineNanoseconds)
+        start(replyAddress.verbNumber, flags, replyAddress.id, 0, replyAddress.deadlineNanoseconds)
         return true
     }
 
     /// Responds that the send queue is full, so that the reader retries. The response exceeds the queue limit by a few
     /// bytes, but a congested connection reads no more requests.
     @inline(never)
-    private func refuseAsFull(_ place: ReplyAddress) {
-        start(place.verbNumber, MessageHeader.response | MessageHeader.failure, place.id, 0, place.deadlineNanoseconds)
+    private func refuseAsFull(_ replyAddress: ReplyAddress) {
+        start(
+            replyAddress.verbNumber, MessageHeader.response | MessageHeader.failure, replyAddress.id, 0,
+            replyAddress.deadlineNanoseconds)
         FailureBody.write(code: TransportFailure.overloaded, reason: "The send queue is full", into: &output)
         end()
     }

@@ -91,26 +91,26 @@ package final class RequestTable {
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
         if count == 0 { tick = now >> RequestTable.tickShift }
         let index: Int32 = takeFree()
-        let place = Int(index)
-        slots[place].receiver = receiver
-        slots[place].tag = tag
-        slots[place].deadlineTick = max(RequestTable.tick(of: deadline), tick)
+        let slotNumber = Int(index)
+        slots[slotNumber].receiver = receiver
+        slots[slotNumber].tag = tag
+        slots[slotNumber].deadlineTick = max(RequestTable.tick(of: deadline), tick)
         enterBucket(index)
         enter(index, link)
         count &+= 1
-        return UInt64(slots[place].generation) << 32 | UInt64(loopIndex) << 24 | UInt64(place)
+        return UInt64(slots[slotNumber].generation) << 32 | UInt64(loopIndex) << 24 | UInt64(slotNumber)
     }
 
     /// Returns the link of an outstanding request, or −1 if there is none with this ID.
     package func link(of id: UInt64) -> Int32 {
-        guard let place = slotIndex(of: id) else { return -1 }
-        return slots[place].link
+        guard let slotNumber = slotIndex(of: id) else { return -1 }
+        return slots[slotNumber].link
     }
 
     /// Removes a request. Returns nil if there is none with this ID.
     package func take(_ id: UInt64) -> Taken? {
-        guard let place = slotIndex(of: id) else { return nil }
-        return free(Int32(truncatingIfNeeded: place))
+        guard let slotNumber = slotIndex(of: id) else { return nil }
+        return free(Int32(truncatingIfNeeded: slotNumber))
     }
 
     /// Removes any one request of a link. Returns nil if the link has none.
@@ -121,9 +121,9 @@ package final class RequestTable {
 
     /// Reassigns a request to the link that it was rerouted to.
     package func move(_ id: UInt64, to link: Int32) {
-        guard let place = slotIndex(of: id) else { return }
+        guard let slotNumber = slotIndex(of: id) else { return }
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
-        let index = Int32(truncatingIfNeeded: place)
+        let index = Int32(truncatingIfNeeded: slotNumber)
         leaveLink(index)
         enter(index, link)
     }
@@ -158,11 +158,11 @@ package final class RequestTable {
     // MARK: Slots
 
     private func slotIndex(of id: UInt64) -> Int? {
-        let place = Int(id & 0xFF_FFFF)
-        guard place < slotCount, slots[place].generation == UInt32(truncatingIfNeeded: id >> 32),
-            slots[place].link >= 0, RequestTable.loopIndex(of: id) == loopIndex
+        let slotNumber = Int(id & 0xFF_FFFF)
+        guard slotNumber < slotCount, slots[slotNumber].generation == UInt32(truncatingIfNeeded: id >> 32),
+            slots[slotNumber].link >= 0, RequestTable.loopIndex(of: id) == loopIndex
         else { return nil }
-        return place
+        return slotNumber
     }
 
     private func takeFree() -> Int32 {
@@ -193,17 +193,17 @@ package final class RequestTable {
     }
 
     private func free(_ index: Int32) -> Taken? {
-        let place = Int(index)
+        let slotNumber = Int(index)
         leaveBucket(index)
         let link: Int32 = leaveLink(index)
-        guard let receiver = slots[place].receiver.take() else { return nil }
-        slots[place].link = -1
+        guard let receiver = slots[slotNumber].receiver.take() else { return nil }
+        slots[slotNumber].link = -1
         // Never 0, so that no id is 0.
-        slots[place].generation = slots[place].generation == .max ? 1 : slots[place].generation &+ 1
-        slots[place].next = firstFree
+        slots[slotNumber].generation = slots[slotNumber].generation == .max ? 1 : slots[slotNumber].generation &+ 1
+        slots[slotNumber].next = firstFree
         firstFree = index
         count &-= 1
-        return Taken(receiver: receiver, tag: slots[place].tag, link: link)
+        return Taken(receiver: receiver, tag: slots[slotNumber].tag, link: link)
     }
 
     private func enterBucket(_ index: Int32) {

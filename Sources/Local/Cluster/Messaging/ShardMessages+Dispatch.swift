@@ -15,26 +15,27 @@ extension ShardMessages {
             return
         }
         let deadline: UInt64 = now &+ UInt64(header.timeoutMilliseconds) &* 1_000_000
-        let place = ReplyAddress(
+        let replyAddress = ReplyAddress(
             loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
-        if header.epoch > actedEpoch, postpones(header, body, link, place) { return }
-        admit(header, body, link, place)
+        if header.epoch > actedEpoch, postpones(header, body, link, replyAddress) { return }
+        admit(header, body, link, replyAddress)
     }
 
     @inline(__always)
-    func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
-        if header.epoch < requiredEpoch, refusesAsStale(header, place) { return }
-        if header.isTraced { return dispatchTraced(body, link, place) }
-        carryOut(body, link, place)
+    func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress)
+    {
+        if header.epoch < requiredEpoch, refusesAsStale(header, replyAddress) { return }
+        if header.isTraced { return dispatchTraced(body, link, replyAddress) }
+        carryOut(body, link, replyAddress)
     }
 
     @inline(__always)
-    func carryOut(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
-        if let handler = handler(of: place.verbNumber), let verb = Verb(rawValue: place.verbNumber) {
-            handler.received(verb, from: link.peer, body: unsafe RawSpan(_unsafeBytes: body), reply: place)
+    func carryOut(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
+        if let handler = handler(of: replyAddress.verbNumber), let verb = Verb(rawValue: replyAddress.verbNumber) {
+            handler.received(verb, from: link.peer, body: unsafe RawSpan(_unsafeBytes: body), reply: replyAddress)
         } else {
-            handleAsynchronously(body, link, place)
+            handleAsynchronously(body, link, replyAddress)
         }
     }
 
@@ -54,10 +55,10 @@ extension ShardMessages {
 
     /// Cold: rejects a request that was routed by a stale placement. The sender learns from the epoch in the response
     /// header that it is behind.
-    private func refusesAsStale(_ header: MessageHeader, _ place: ReplyAddress) -> Bool {
+    private func refusesAsStale(_ header: MessageHeader, _ replyAddress: ReplyAddress) -> Bool {
         guard let verb = Verb(rawValue: header.verbNumber), verb.followsPlacement else { return false }
         fail(
-            place, code: TransportFailure.stalePlacement,
+            replyAddress, code: TransportFailure.stalePlacement,
             reason: "The request used the placement of epoch \(header.epoch), but epoch \(requiredEpoch) is required")
         return true
     }
@@ -131,35 +132,37 @@ extension ShardMessages {
     /// its `end`. Returns nil if the sender no longer waits for it.
     ///
     /// Hot: once per request.
-    public func beginReply(_ place: ReplyAddress) -> PeerLink? {
-        beginReply(place, MessageHeader.response)
+    public func beginReply(_ replyAddress: ReplyAddress) -> PeerLink? {
+        beginReply(replyAddress, MessageHeader.response)
     }
 
     /// Responds with a failure: a code that the verb defines, and a message.
-    public func fail(_ place: ReplyAddress, code: UInt16, reason: String) {
-        guard isHere(place) else {
-            siblings.first { $0.isHere(place) }?.run { $0.fail(place, code: code, reason: reason) }
+    public func fail(_ replyAddress: ReplyAddress, code: UInt16, reason: String) {
+        guard isHere(replyAddress) else {
+            siblings.first { $0.isHere(replyAddress) }?.run { $0.fail(replyAddress, code: code, reason: reason) }
             return
         }
-        guard let link = beginReply(place, MessageHeader.response | MessageHeader.failure) else { return }
+        guard let link = beginReply(replyAddress, MessageHeader.response | MessageHeader.failure) else { return }
         FailureBody.write(code: code, reason: reason, into: &link.output)
         link.end()
     }
 
-    func failUnhandled(_ place: ReplyAddress) {
+    func failUnhandled(_ replyAddress: ReplyAddress) {
         fail(
-            place, code: TransportFailure.noHandler,
-            reason: "This node has no handler for message type \(place.verbNumber)")
+            replyAddress, code: TransportFailure.noHandler,
+            reason: "This node has no handler for message type \(replyAddress.verbNumber)")
     }
 
-    private func beginReply(_ place: ReplyAddress, _ flags: UInt8) -> PeerLink? {
-        guard place.isWanted, let link = links[place.link], link.serial == place.serial else { return nil }
-        guard now < place.deadlineNanoseconds else {
+    private func beginReply(_ replyAddress: ReplyAddress, _ flags: UInt8) -> PeerLink? {
+        guard replyAddress.isWanted, let link = links[replyAddress.link], link.serial == replyAddress.serial else {
+            return nil
+        }
+        guard now < replyAddress.deadlineNanoseconds else {
             link.traffic.counts.expiredOutgoing &+= 1
             return nil
         }
-        if place.isTraced { return beginTracedReply(place, flags, link) }
-        return link.beginResponse(place, flags) ? link : nil
+        if replyAddress.isTraced { return beginTracedReply(replyAddress, flags, link) }
+        return link.beginResponse(replyAddress, flags) ? link : nil
     }
 
     // MARK: Large messages
@@ -184,10 +187,11 @@ extension ShardMessages {
     func failLater(_ id: UInt64, isAnswer: Bool, _ link: PeerLink, _ failure: MessageFailure) {
         link.traffic.counts.undelivered &+= 1
         if isAnswer {
-            let place = ReplyAddress(
+            let replyAddress = ReplyAddress(
                 loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
                 verbNumber: 0, trace: 0, id: id, deadlineNanoseconds: .max)
-            return fail(place, code: TransportFailure.tooLarge, reason: "The response cannot be sent: \(failure)")
+            return fail(
+                replyAddress, code: TransportFailure.tooLarge, reason: "The response cannot be sent: \(failure)")
         }
         loop.execute { [self] in
             guard let taken = requests.take(id) else { return }
@@ -198,28 +202,29 @@ extension ShardMessages {
     // MARK: Asynchronous handlers
 
     /// Runs the asynchronous handler of a request on loop 0.
-    private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
-        guard let verb = Verb(rawValue: place.verbNumber), let handler = context.handler(of: verb) else {
-            return failUnhandled(place)
+    private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
+        guard let verb = Verb(rawValue: replyAddress.verbNumber), let handler = context.handler(of: verb) else {
+            return failUnhandled(replyAddress)
         }
         guard beginHandling(body.count, link) else {
             link.traffic.counts.overloadedIncoming &+= 1
-            return fail(place, code: TransportFailure.overloaded, reason: "This node has too many requests in progress")
+            return fail(
+                replyAddress, code: TransportFailure.overloaded, reason: "This node has too many requests in progress")
         }
         let message = IncomingMessage(verb: verb, sender: link.peer, body: [UInt8](body))
         let context: MessageContext = self.context
         context.host.background.run("message", on: context.host.loops[0]) { [self] in
-            guard context.host.time.monotonicNanoseconds < place.deadlineNanoseconds else {
+            guard context.host.time.monotonicNanoseconds < replyAddress.deadlineNanoseconds else {
                 return run { $0.expired(message, link) }
             }
             do {
                 let answer: [UInt8] = try await handler(message)
-                run { $0.handled(message, link, place, answer) }
+                run { $0.handled(message, link, replyAddress, answer) }
             } catch let refusal as Refusal {
-                run { $0.refused(message, link, place, refusal) }
+                run { $0.refused(message, link, replyAddress, refusal) }
             } catch {
                 let refusal = Refusal(code: TransportFailure.handlerFailed, reason: "\(error)")
-                run { $0.refused(message, link, place, refusal) }
+                run { $0.refused(message, link, replyAddress, refusal) }
             }
         }
     }
@@ -229,15 +234,17 @@ extension ShardMessages {
         endHandling(message.body.count, link)
     }
 
-    private func handled(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyAddress, _ answer: [UInt8]) {
+    private func handled(_ message: IncomingMessage, _ link: PeerLink, _ replyAddress: ReplyAddress, _ answer: [UInt8])
+    {
         endHandling(message.body.count, link)
-        guard let target = beginReply(place) else { return }
+        guard let target = beginReply(replyAddress) else { return }
         target.output.write(answer)
         target.end()
     }
 
-    private func refused(_ message: IncomingMessage, _ link: PeerLink, _ place: ReplyAddress, _ refusal: Refusal) {
+    private func refused(_ message: IncomingMessage, _ link: PeerLink, _ replyAddress: ReplyAddress, _ refusal: Refusal)
+    {
         endHandling(message.body.count, link)
-        fail(place, code: refusal.code, reason: refusal.reason)
+        fail(replyAddress, code: refusal.code, reason: refusal.reason)
     }
 }

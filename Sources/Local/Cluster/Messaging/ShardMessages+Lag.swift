@@ -9,7 +9,9 @@ extension ShardMessages {
 
     /// Cold: returns true if the request now waits for the epoch in its header, or has been rejected.
     @inline(never)
-    func postpones(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress)
+    func postpones(
+        _ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress
+    )
         -> Bool
     {
         guard let applied else { return false }
@@ -18,7 +20,9 @@ extension ShardMessages {
             return false
         }
         guard beginHandling(body.count, link) else {
-            fail(place, code: TransportFailure.overloaded, reason: "This node is catching up with the cluster metadata")
+            fail(
+                replyAddress, code: TransportFailure.overloaded,
+                reason: "This node is catching up with the cluster metadata")
             return true
         }
         let bytes = [UInt8](body)
@@ -28,10 +32,10 @@ extension ShardMessages {
             if isStopped { return }
             guard isReached else {
                 return fail(
-                    place, code: TransportFailure.handlerFailed,
+                    replyAddress, code: TransportFailure.handlerFailed,
                     reason: "This node has not applied the cluster metadata of epoch \(header.epoch)")
             }
-            bytes.withUnsafeBytes { admit(header, $0, link, place) }
+            bytes.withUnsafeBytes { admit(header, $0, link, replyAddress) }
         }
         return true
     }

@@ -28,29 +28,31 @@ final class CrossShardBatch: @unchecked Sendable {
 /// Hot: on a node with several shards, most replica requests take this path. It does not allocate once warm.
 extension ShardMessages {
     /// Passes a request to the verb's handler on another loop, which responds with `reply` or `fail`.
-    public func pass(_ verb: Verb, from sender: NodeID, body: RawSpan, reply place: ReplyAddress, to loopIndex: Int) {
-        post(verb, sender, place, body, to: loopIndex)
+    public func pass(
+        _ verb: Verb, from sender: NodeID, body: RawSpan, reply replyAddress: ReplyAddress, to loopIndex: Int
+    ) {
+        post(verb, sender, replyAddress, body, to: loopIndex)
     }
 
     /// Responds to a request that arrived on any loop.
-    public func reply(_ place: ReplyAddress, _ body: RawSpan) {
-        guard isHere(place) else { return post(nil, .none, place, body, to: Int(place.loopIndex)) }
-        guard let link = beginReply(place) else { return }
+    public func reply(_ replyAddress: ReplyAddress, _ body: RawSpan) {
+        guard isHere(replyAddress) else { return post(nil, .none, replyAddress, body, to: Int(replyAddress.loopIndex)) }
+        guard let link = beginReply(replyAddress) else { return }
         if !body.isEmpty { link.output.write(body) }
         link.end()
     }
 
     /// Whether this loop owns the connection of a request.
-    func isHere(_ place: ReplyAddress) -> Bool { Int(place.loopIndex) == loopIndex }
+    func isHere(_ replyAddress: ReplyAddress) -> Bool { Int(replyAddress.loopIndex) == loopIndex }
 
-    private func post(_ verb: Verb?, _ sender: NodeID, _ place: ReplyAddress, _ body: RawSpan, to index: Int) {
+    private func post(_ verb: Verb?, _ sender: NodeID, _ replyAddress: ReplyAddress, _ body: RawSpan, to index: Int) {
         // `siblings` is empty once the node stops.
         guard index < siblings.count else { return }
         let parcel: CrossShardBatch = outbox[index] ?? openBatch(for: index)
         let start: Int = parcel.bodies.count
         parcel.bodies.write(body)
         parcel.entries.append(
-            CrossShardBatch.Entry(verb: verb, sender: sender, place: place, body: start..<parcel.bodies.count))
+            CrossShardBatch.Entry(verb: verb, sender: sender, place: replyAddress, body: start..<parcel.bodies.count))
     }
 
     @inline(never)

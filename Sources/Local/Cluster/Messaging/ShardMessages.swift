@@ -87,7 +87,7 @@ public final class ShardMessages: @unchecked Sendable {
         link.state = .open
         link.openedAtNanoseconds = now
         decideCompression(link)
-        if let place = directory.locations[hello.sender], place.address != hello.address {
+        if let location = directory.locations[hello.sender], location.address != hello.address {
             context.callbacks.addressSeen(hello.sender, hello.address)
         }
         // The peer is evidently up, so outgoing links to it need not back off.
@@ -105,11 +105,11 @@ public final class ShardMessages: @unchecked Sendable {
     func remove(_ link: PeerLink) { links.remove(link) }
 
     func decideCompression(_ link: PeerLink) {
-        let place: PeerDirectory.Place? = directory.locations[link.peer]
+        let location: PeerDirectory.Place? = directory.locations[link.peer]
         switch context.settings.compression {
         case .all: link.compresses = true
         case .none: link.compresses = false
-        case .dc: link.compresses = place.map { $0.datacenter != context.identity.datacenter } ?? false
+        case .dc: link.compresses = location.map { $0.datacenter != context.identity.datacenter } ?? false
         }
     }
 

@@ -88,8 +88,8 @@ package struct ClusterMetadata: Hashable, Sendable {
             if !members[index].hasSamePlacement(member) { placementEpoch = epoch &+ 1 }
             members[index] = member
         } else {
-            let place: Int = members.firstIndex { $0.id > member.id } ?? members.count
-            members.insert(member, at: place)
+            let insertionIndex: Int = members.firstIndex { $0.id > member.id } ?? members.count
+            members.insert(member, at: insertionIndex)
             placementEpoch = epoch &+ 1
         }
     }

@@ -35,18 +35,18 @@ package struct DurableRecord: Sendable {
 
     /// Returns the payload, or nil if none was ever stored.
     package func load() async throws(MetadataError) -> [UInt8]? {
-        let damage: MetadataError
+        let corruption: MetadataError
         do throws(MetadataError) {
             let payload: [UInt8]? = try await load(path)
             if let payload { await refreshCopy(of: payload) }
             return payload
         } catch {
             guard case .corrupt = error else { throw error }
-            damage = error
+            corruption = error
         }
         let payload: [UInt8]?
-        do throws(MetadataError) { payload = try await load(copyPath) } catch { throw damage }
-        guard let payload else { throw damage }
+        do throws(MetadataError) { payload = try await load(copyPath) } catch { throw corruption }
+        guard let payload else { throw corruption }
         try await store(payload)
         return payload
     }

@@ -123,12 +123,12 @@ extension ClusterMetadata {
         guard formats >= .replicationChanges else { return }
         let topology: Topology = Topology(before, local: .none)
         for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
-            var given: [NodeID: [RingRange]] = [:]
+            var rangesByNode: [NodeID: [RingRange]] = [:]
             for move in topology.moves(of: change.id, strategy)
             where change.dead != nil || (change.isForced || change.isWithoutData) && move.before.count == 1 {
-                for node in move.gainers { given[node, default: []].append(move.range) }
+                for node in move.gainers { rangesByNode[node, default: []].append(move.range) }
             }
-            for (node, ranges) in given {
+            for (node, ranges) in rangesByNode {
                 let handedOver: TokenRanges = TokenRanges(ranges).intersection(change.handedOver)
                 for keyspace in keyspacesWithData(among: keyspaces) {
                     // A node that has not yet learned that it gained a range has only stale rows in it.

@@ -25,9 +25,9 @@ package enum VoterChoice {
             held[member.datacenter, default: 0] += 1
         }
         var open: [Member] = members.filter { $0.state == .normal }
-        let wanted: Int = count(forMembers: open.count)
+        let voterCount: Int = count(forMembers: open.count)
         var chosen: [Member] = []
-        while chosen.count < wanted {
+        while chosen.count < voterCount {
             var best: Int = 0
             var bestRank: (Int, Int, Int, Int, NodeID)?
             for (index, member) in open.enumerated() {

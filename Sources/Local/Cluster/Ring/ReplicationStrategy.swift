@@ -33,10 +33,10 @@ package enum ReplicationStrategy: Hashable, Sendable {
     ///   - datacenters: the datacenters to which `replication_factor` applies in a `NetworkTopologyStrategy`, unless
     ///     they have their own factor.
     package init(_ replication: [String: String], datacenters: [String] = []) throws(ReplicationError) {
-        guard let given = replication["class"] else { throw .missingClass }
+        guard let className = replication["class"] else { throw .missingClass }
         let name: Substring =
-            given.hasPrefix(ReplicationStrategy.package)
-            ? given.dropFirst(ReplicationStrategy.package.count) : Substring(given)
+            className.hasPrefix(ReplicationStrategy.package)
+            ? className.dropFirst(ReplicationStrategy.package.count) : Substring(className)
         switch name {
         case "SimpleStrategy":
             guard let text = replication[ReplicationStrategy.factorKey] else { throw .missingFactor }
@@ -56,7 +56,7 @@ package enum ReplicationStrategy: Hashable, Sendable {
             self = .networkTopology(sorted.map { DatacenterFactor(datacenter: $0.key, factor: $0.value) })
         case "EverywhereStrategy": self = .everywhere
         case "LocalStrategy": self = .local
-        default: throw .unknownClass(given)
+        default: throw .unknownClass(className)
         }
     }
 

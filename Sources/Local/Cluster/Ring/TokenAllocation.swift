@@ -11,7 +11,7 @@ package enum TokenAllocation {
     /// already even enough.
     private static let weighedTokenCount = 2_048
     /// The minimum fraction of a split range that its owner keeps.
-    private static let keptShare = 0.1
+    private static let minimumKeptFraction = 0.1
 
     /// - Parameters:
     ///   - count: the number of tokens for the new node.
@@ -24,19 +24,22 @@ package enum TokenAllocation {
         replicationFactor: Int = 3
     ) -> [Token] {
         let taken: Set<Token> = Set(members.lazy.filter { $0.state != .left }.flatMap(\.tokens))
-        let neighbours: [Member] = members.filter {
+        let datacenterMembers: [Member] = members.filter {
             $0.datacenter == datacenter && ($0.state.isOwner || $0.state == .joining) && !$0.tokens.isEmpty
         }.sorted { $0.id < $1.id }
         var chosen: [Token] = []
-        if neighbours.isEmpty {
+        if datacenterMembers.isEmpty {
             chosen = LocalNode.evenTokens(count, offset: seed)
         } else {
-            var cut = AllocationRing(neighbours: neighbours, rack: rack, replicationFactor: replicationFactor)
-            let gifts: [TokenTransfer] = cut.transfers(count)
-            for gift in gifts {
-                cut.apply(gift, weighs: cut.entries.count <= weighedTokenCount, keeping: keptShare)
+            var ring = AllocationRing(
+                datacenterMembers: datacenterMembers, rack: rack, replicationFactor: replicationFactor)
+            let transfers: [TokenTransfer] = ring.transfers(count)
+            for transfer in transfers {
+                ring.apply(
+                    transfer, comparesCandidates: ring.entries.count <= weighedTokenCount,
+                    minimumKeptFraction: minimumKeptFraction)
             }
-            chosen = cut.newTokens
+            chosen = ring.newTokens
         }
         return distinct(chosen, taken)
     }
@@ -81,22 +84,22 @@ private struct AllocationRing {
     /// The share that earlier splits could not transfer because no range was large enough.
     private var owed: Double = 0
 
-    init(neighbours: [Member], rack: String, replicationFactor: Int) {
+    init(datacenterMembers: [Member], rack: String, replicationFactor: Int) {
         var entries: [Entry] = []
-        for (index, member) in neighbours.enumerated() {
+        for (index, member) in datacenterMembers.enumerated() {
             for token in member.tokens { entries.append(Entry(ordinal: token.ordinal, owner: index)) }
         }
         self.entries = entries.sorted { $0.ordinal < $1.ordinal }
-        self.tokenCounts = neighbours.map(\.tokens.count)
+        self.tokenCounts = datacenterMembers.map(\.tokens.count)
         var names: [String] = []
-        self.racks = (neighbours.map(\.rack) + [rack]).map { name in
+        self.racks = (datacenterMembers.map(\.rack) + [rack]).map { name in
             if let known = names.firstIndex(of: name) { return known }
             names.append(name)
             return names.count - 1
         }
         self.rackCount = names.count
         self.replicationFactor = replicationFactor
-        self.held = [Double](repeating: 0, count: neighbours.count + 1)
+        self.held = [Double](repeating: 0, count: datacenterMembers.count + 1)
         for start in self.entries.indices {
             count(ReplicaWalk(self, from: start), AllocationRing.share(self.entries, start))
         }
@@ -121,49 +124,51 @@ private struct AllocationRing {
         let total = Double(tokenCounts.reduce(count, +))
         var excess: [Double] = tokenCounts.map { -Double($0) / total }
         for index in entries.indices { excess[entries[index].owner] += share(index) }
-        var cuts = [Int](repeating: 0, count: excess.count)
+        var splitCounts = [Int](repeating: 0, count: excess.count)
         for _ in 0..<count {
             var best = 0
             for owner in excess.indices
-            where excess[owner] / Double(cuts[owner] + 1) > excess[best] / Double(cuts[best] + 1) { best = owner }
-            cuts[best] += 1
+            where excess[owner] / Double(splitCounts[owner] + 1) > excess[best] / Double(splitCounts[best] + 1) {
+                best = owner
+            }
+            splitCounts[best] += 1
         }
         // With more owners than tokens, some owners give nothing, and the others make up their part.
-        let asked: Double = excess.indices.reduce(0) { cuts[$1] > 0 ? $0 + max(0, excess[$1]) : $0 }
-        let wanted: Double = Double(count) / total
-        var gifts: [TokenTransfer] = []
+        let totalExcess: Double = excess.indices.reduce(0) { splitCounts[$1] > 0 ? $0 + max(0, excess[$1]) : $0 }
+        let targetShare: Double = Double(count) / total
+        var transfers: [TokenTransfer] = []
         // Round robin, so that no owner gives everything before another has started.
-        for turn in 0..<count {
-            for owner in excess.indices where turn < cuts[owner] {
-                let part: Double = asked > 0 ? max(0, excess[owner]) / asked : 0
-                gifts.append(TokenTransfer(owner: owner, share: wanted * part / Double(cuts[owner])))
+        for round in 0..<count {
+            for owner in excess.indices where round < splitCounts[owner] {
+                let part: Double = totalExcess > 0 ? max(0, excess[owner]) / totalExcess : 0
+                transfers.append(TokenTransfer(owner: owner, share: targetShare * part / Double(splitCounts[owner])))
             }
         }
-        return gifts
+        return transfers
     }
 
     /// Splits one range of the transfer's owner.
-    mutating func apply(_ gift: TokenTransfer, weighs: Bool, keeping keptShare: Double) {
-        let wanted: Double = gift.share + owed
-        let ranges: [Int] = entries.indices.filter { entries[$0].owner == gift.owner }
+    mutating func apply(_ transfer: TokenTransfer, comparesCandidates: Bool, minimumKeptFraction: Double) {
+        let targetShare: Double = transfer.share + owed
+        let ranges: [Int] = entries.indices.filter { entries[$0].owner == transfer.owner }
             .sorted { (share($1), $0) < (share($0), $1) }
         guard let largest = ranges.first else { return }
-        let fitting: [Int] = ranges.filter { share($0) * (1 - keptShare) >= wanted }
-        guard !fitting.isEmpty else {
-            let share: Double = share(largest) * (1 - keptShare)
-            owed = wanted - share
+        let candidates: [Int] = ranges.filter { share($0) * (1 - minimumKeptFraction) >= targetShare }
+        guard !candidates.isEmpty else {
+            let share: Double = share(largest) * (1 - minimumKeptFraction)
+            owed = targetShare - share
             split(largest, share)
             return
         }
         owed = 0
-        guard weighs, fitting.count > 1 else { return split(fitting[0], wanted) }
+        guard comparesCandidates, candidates.count > 1 else { return split(candidates[0], targetShare) }
         var best: AllocationRing?
-        var least = Double.infinity
-        for index in fitting {
-            var tried: AllocationRing = self
-            tried.split(index, wanted)
-            let unevenness: Double = tried.held.reduce(0) { $0 + $1 * $1 }
-            if unevenness < least { (best, least) = (tried, unevenness) }
+        var lowestUnevenness = Double.infinity
+        for index in candidates {
+            var trial: AllocationRing = self
+            trial.split(index, targetShare)
+            let unevenness: Double = trial.held.reduce(0) { $0 + $1 * $1 }
+            if unevenness < lowestUnevenness { (best, lowestUnevenness) = (trial, unevenness) }
         }
         if let best { self = best }
     }
@@ -175,34 +180,34 @@ private struct AllocationRing {
     private mutating func split(_ index: Int, _ part: Double) {
         let before: UInt64 = entries[index == 0 ? entries.count - 1 : index - 1].ordinal
         let ordinal: UInt64 = before &+ UInt64(min(max(1, part * 0x1p64), 0x1p63))
-        let place: Int = entries.firstIndex { $0.ordinal > ordinal } ?? entries.count
+        let insertionIndex: Int = entries.firstIndex { $0.ordinal > ordinal } ?? entries.count
         let old: AllocationRing = self
-        entries.insert(Entry(ordinal: ordinal, owner: newcomer), at: place)
+        entries.insert(Entry(ordinal: ordinal, owner: newcomer), at: insertionIndex)
         let count: Int = entries.count
-        let next: Int = place + 1 == count ? 0 : place + 1
-        recount(next, place, old)
-        recount(place, nil, old)
-        var start: Int = place == 0 ? count - 1 : place - 1
+        let next: Int = insertionIndex + 1 == count ? 0 : insertionIndex + 1
+        recount(next, insertionIndex, old)
+        recount(insertionIndex, nil, old)
+        var start: Int = insertionIndex == 0 ? count - 1 : insertionIndex - 1
         while start != next {
             let walk = ReplicaWalk(self, from: start)
-            guard walk.visits(place, of: count) else { break }
-            recount(start, place, old)
+            guard walk.visits(insertionIndex, of: count) else { break }
+            recount(start, insertionIndex, old)
             start = start == 0 ? count - 1 : start - 1
         }
     }
 
-    /// Updates `held` for one range after a token was inserted at `place`: subtracts the old load and adds the new one.
-    /// `place` is nil for the new range.
-    private mutating func recount(_ start: Int, _ place: Int?, _ old: AllocationRing) {
-        if let place {
-            let former: Int = start > place ? start - 1 : start
+    /// Updates `held` for one range after a token was inserted at `insertionIndex`: subtracts the old load and adds the
+    /// new one. `insertionIndex` is nil for the new range.
+    private mutating func recount(_ start: Int, _ insertionIndex: Int?, _ old: AllocationRing) {
+        if let insertionIndex {
+            let former: Int = start > insertionIndex ? start - 1 : start
             count(ReplicaWalk(old, from: former), -old.share(former))
         }
         count(ReplicaWalk(self, from: start), share(start))
     }
 
     private mutating func count(_ walk: ReplicaWalk, _ share: Double) {
-        for holder in walk.replicas { held[holder] += share }
+        for replica in walk.replicas { held[replica] += share }
     }
 
     /// The ring walk that finds the replicas of the range that ends at an entry.
@@ -216,10 +221,10 @@ private struct AllocationRing {
             self.start = start
             var racks: [Int] = []
             var repeatsLeft: Int = ring.replicationFactor - ring.rackCount
-            let copies: Int = min(ring.replicationFactor, ring.racks.count)
+            let replicaCount: Int = min(ring.replicationFactor, ring.racks.count)
             var index: Int = start
             // The new node may have no token yet, so a full lap may find fewer nodes than the replication factor.
-            while replicas.count < copies, length < ring.entries.count {
+            while replicas.count < replicaCount, length < ring.entries.count {
                 let owner: Int = ring.entries[index].owner
                 index = index + 1 == ring.entries.count ? 0 : index + 1
                 length += 1
@@ -234,8 +239,8 @@ private struct AllocationRing {
             }
         }
 
-        func visits(_ place: Int, of count: Int) -> Bool {
-            (place >= start ? place - start : place + count - start) < length
+        func visits(_ insertionIndex: Int, of count: Int) -> Bool {
+            (insertionIndex >= start ? insertionIndex - start : insertionIndex + count - start) < length
         }
     }
 }

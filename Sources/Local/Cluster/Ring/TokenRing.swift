@@ -69,10 +69,10 @@ struct TokenRing: Sendable {
     }
 
     private func nextNodes(from start: Int, _ factor: Int) -> [Int] {
-        let wanted: Int = min(factor, members.count)
+        let replicaCount: Int = min(factor, members.count)
         var found: [Int] = []
         var index: Int = start
-        while found.count < wanted {
+        while found.count < replicaCount {
             if !found.contains(owners[index]) { found.append(owners[index]) }
             index = index + 1 == owners.count ? 0 : index + 1
         }

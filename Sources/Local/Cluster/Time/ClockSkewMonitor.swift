@@ -86,8 +86,8 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     package func stop() async {
         work?.cancel()
         await work?.wait()
-        let given: Int64 = clock.latestAssigned
-        if given > 0 || recordedUntil > 0 { await store(given) }
+        let latestAssigned: Int64 = clock.latestAssigned
+        if latestAssigned > 0 || recordedUntil > 0 { await store(latestAssigned) }
     }
 
     private static func given(_ payload: [UInt8]) throws(DecodingError) -> Int64 {
@@ -122,20 +122,21 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         let others: [NodeID] = members().filter { $0 != local }.sorted()
         differences.setPeers(others)
         let count: Int = min(others.count, ClockSkewMonitor.peersPerRound)
-        let asked: [NodeID] = (0..<count).map { others[(nextPeerIndex + $0) % others.count] }
+        let polledPeers: [NodeID] = (0..<count).map { others[(nextPeerIndex + $0) % others.count] }
         nextPeerIndex = others.isEmpty ? 0 : (nextPeerIndex + count) % others.count
-        _ = await RequestFanOut("ask for a clock", to: asked, of: host) { [self] node in await poll(node) }.results()
+        _ = await RequestFanOut("ask for a clock", to: polledPeers, of: host) { [self] node in await poll(node) }
+            .results()
         updateSkew()
     }
 
     private func poll(_ node: NodeID) async {
-        let asked: Int64 = monotonicMicroseconds
+        let sentMicroseconds: Int64 = monotonicMicroseconds
         do {
             let answer: [UInt8] = try await messenger.request(
                 .clock, [], to: node, timeout: ClockSkewMonitor.responseTimeout)
             let answered: Int64 = monotonicMicroseconds
             var reader = ByteReader(answer.span.bytes)
-            differences.record(node, clock: try reader.readInt64(), asked: asked, answered: answered)
+            differences.record(node, clock: try reader.readInt64(), asked: sentMicroseconds, answered: answered)
         } catch {
             // The peer is down, or its release does not support the verb. Its previous bounds stay.
         }

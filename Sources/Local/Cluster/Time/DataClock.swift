@@ -46,13 +46,13 @@ public final class DataClock: Sendable {
         while true {
             let isPutBack: Bool = wasSetBack(known, now)
             if isPutBack { resume(after: known) }
-            let wanted: Int64 = isPutBack ? now : max(now, known &+ 1)
+            let candidate: Int64 = isPutBack ? now : max(now, known &+ 1)
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
-                expected: known, desired: wanted, ordering: .relaxed)
+                expected: known, desired: candidate, ordering: .relaxed)
             if exchanged {
-                given.store(wanted, ordering: .releasing)
-                lastForAll.max(wanted, ordering: .relaxed)
-                return wanted
+                given.store(candidate, ordering: .releasing)
+                lastForAll.max(candidate, ordering: .relaxed)
+                return candidate
             }
             known = original
         }
@@ -68,15 +68,15 @@ public final class DataClock: Sendable {
     ///   - latest: state that the caller keeps for one or more partitions, initially 0.
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
-        let wanted: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
-        guard !needsCare, !wasSetBack(max(wanted &- 1, last.load(ordering: .relaxed)), now) else { return next() }
-        if wanted > given.load(ordering: .acquiring) {
-            let leased: Int64 = max(wanted, now &+ DataClock.leaseMicroseconds)
+        let candidate: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
+        guard !needsCare, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else { return next() }
+        if candidate > given.load(ordering: .acquiring) {
+            let leased: Int64 = max(candidate, now &+ DataClock.leaseMicroseconds)
             last.max(leased, ordering: .relaxed)
             given.max(leased, ordering: .releasing)
         }
-        latest = wanted
-        return wanted
+        latest = candidate
+        return candidate
     }
 
     /// The current reading, which is sent to peers with each frame.

@@ -32,10 +32,10 @@ public final class HybridClock: Sendable {
         let now: Int64 = time.wallMicroseconds
         var known: Int64 = last.load(ordering: .relaxed)
         while true {
-            let wanted: Int64 = max(now, known &+ 1)
+            let candidate: Int64 = max(now, known &+ 1)
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
-                expected: known, desired: wanted, ordering: .relaxed)
-            if exchanged { return wanted }
+                expected: known, desired: candidate, ordering: .relaxed)
+            if exchanged { return candidate }
             known = original
         }
     }

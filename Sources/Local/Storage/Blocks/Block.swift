@@ -150,13 +150,14 @@ final class Block: CachedPart, @unchecked Sendable {
     /// The first row of the block; nil when it has none.
     var firstPosition: BlockRowPosition? { position(after: -1, lastRow: 0) }
 
-    /// Returns the row after `place`, crossing segment boundaries, or nil at the end of the block.
-    func position(after place: BlockRowPosition) -> BlockRowPosition? {
-        let segment: BlockSegment = self.segment(place.segment)
-        if place.row + 1 < segment.rowCount {
-            return BlockRowPosition(segment: place.segment, row: place.row + 1, body: segment.body(of: place.row + 1))
+    /// Returns the row after `position`, crossing segment boundaries, or nil at the end of the block.
+    func position(after position: BlockRowPosition) -> BlockRowPosition? {
+        let segment: BlockSegment = self.segment(position.segment)
+        if position.row + 1 < segment.rowCount {
+            return BlockRowPosition(
+                segment: position.segment, row: position.row + 1, body: segment.body(of: position.row + 1))
         }
-        return self.position(after: place.segment, lastRow: 0)
+        return self.position(after: position.segment, lastRow: 0)
     }
 
     private func position(after segmentIndex: Int, lastRow: Int) -> BlockRowPosition? {
@@ -169,13 +170,14 @@ final class Block: CachedPart, @unchecked Sendable {
         return nil
     }
 
-    /// The row before `place`; nil at the start of the block.
-    func position(before place: BlockRowPosition) -> BlockRowPosition? {
-        if place.row > 0 {
-            let segment: BlockSegment = self.segment(place.segment)
-            return BlockRowPosition(segment: place.segment, row: place.row - 1, body: segment.body(of: place.row - 1))
+    /// The row before `position`; nil at the start of the block.
+    func position(before position: BlockRowPosition) -> BlockRowPosition? {
+        if position.row > 0 {
+            let segment: BlockSegment = self.segment(position.segment)
+            return BlockRowPosition(
+                segment: position.segment, row: position.row - 1, body: segment.body(of: position.row - 1))
         }
-        return lastPlace(before: place.segment)
+        return lastPlace(before: position.segment)
     }
 
     /// The last row of the block; nil when it has none.

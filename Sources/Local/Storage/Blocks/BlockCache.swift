@@ -107,7 +107,7 @@ public final class BlockCache {
     /// Hot: two or three times per point read.
     @inline(__always)
     func find(_ file: UInt64, _ offset: Int) -> Block? {
-        guard let place = visit(file, offset), let part = slots[place].part else { return nil }
+        guard let slotIndex = visit(file, offset), let part = slots[slotIndex].part else { return nil }
         // Only blocks are inserted under offsets without `filterMark`.
         return unsafeDowncast(part, to: Block.self)
     }
@@ -117,20 +117,22 @@ public final class BlockCache {
     /// Hot: once per large SSTable per point read.
     @inline(__always)
     func mayContain(_ ordinal: UInt64, _ file: UInt64, _ offset: Int) -> Bool? {
-        guard let place = visit(file, offset | BlockCache.filterMark), let part = slots[place].part else { return nil }
+        guard let slotIndex = visit(file, offset | BlockCache.filterMark), let part = slots[slotIndex].part else {
+            return nil
+        }
         return unsafeDowncast(part, to: PartitionFilter.self).mayContain(ordinal)
     }
 
     /// Returns the slot of a cached part and records the hit or miss.
     @inline(__always)
     private func visit(_ file: UInt64, _ offset: Int) -> Int? {
-        guard let place = indexOf(file, offset) else {
+        guard let slotIndex = indexOf(file, offset) else {
             missCount &+= 1
             return nil
         }
         hitCount &+= 1
-        if slots[place].frequency < 3 { slots[place].frequency &+= 1 }
-        return place
+        if slots[slotIndex].frequency < 3 { slots[slotIndex].frequency &+= 1 }
+        return slotIndex
     }
 
     /// Adds a block that `find` did not find.
@@ -304,9 +306,9 @@ public final class BlockCache {
         let hash: UInt64 = BlockCache.hash(file, offset)
         var index: Int32 = buckets[Int(truncatingIfNeeded: hash) & (buckets.count &- 1)]
         while index >= 0 {
-            let place = Int(index)
-            if slots[place].offset == offset, slots[place].file == file { return place }
-            index = slots[place].nextInBucket
+            let slotIndex = Int(index)
+            if slots[slotIndex].offset == offset, slots[slotIndex].file == file { return slotIndex }
+            index = slots[slotIndex].nextInBucket
         }
         return nil
     }

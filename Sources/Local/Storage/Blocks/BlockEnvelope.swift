@@ -47,8 +47,8 @@ enum BlockEnvelope {
     static let rawByteCountLimit: Int = 1 << 30
 
     static func checksum(of stored: UnsafeRawBufferPointer, at offset: Int) -> UInt32 {
-        var place: UInt64 = UInt64(truncatingIfNeeded: offset).bigEndian
-        let seed: UInt32 = withUnsafeBytes(of: &place) { Checksum.crc32c($0) }
+        var bigEndianOffset: UInt64 = UInt64(truncatingIfNeeded: offset).bigEndian
+        let seed: UInt32 = withUnsafeBytes(of: &bigEndianOffset) { Checksum.crc32c($0) }
         return Checksum.crc32c(stored, seed: seed)
     }
 
@@ -165,28 +165,28 @@ struct BlockCorruption: Error {
 ///
 /// Hot: three times per row that a search visits.
 @inline(__always)
-func loadVint(_ place: inout UnsafeRawPointer) -> Int {
-    let first: UInt8 = place.load(as: UInt8.self)
+func loadVint(_ cursor: inout UnsafeRawPointer) -> Int {
+    let first: UInt8 = cursor.load(as: UInt8.self)
     if first < 0x80 {
-        place += 1
+        cursor += 1
         return Int(first)
     }
     if first < 0xC0 {
-        defer { place += 2 }
-        return Int(UInt16(bigEndian: place.loadUnaligned(as: UInt16.self)) & 0x3FFF)
+        defer { cursor += 2 }
+        return Int(UInt16(bigEndian: cursor.loadUnaligned(as: UInt16.self)) & 0x3FFF)
     }
     // Use a copy, so that the caller's pointer can stay in a register.
-    var moved: UnsafeRawPointer = place
-    defer { place = moved }
+    var moved: UnsafeRawPointer = cursor
+    defer { cursor = moved }
     return loadLongVint(&moved, first)
 }
 
 @inline(never)
-private func loadLongVint(_ place: inout UnsafeRawPointer, _ first: UInt8) -> Int {
+private func loadLongVint(_ cursor: inout UnsafeRawPointer, _ first: UInt8) -> Int {
     let extra: Int = (~first).leadingZeroBitCount
     var value: UInt64 = extra >= 7 ? 0 : UInt64(first & (0xFF >> UInt8(extra + 1)))
-    for index in 0..<extra { value = value << 8 | UInt64(place.load(fromByteOffset: index + 1, as: UInt8.self)) }
-    place += extra + 1
+    for index in 0..<extra { value = value << 8 | UInt64(cursor.load(fromByteOffset: index + 1, as: UInt8.self)) }
+    cursor += extra + 1
     return Int(truncatingIfNeeded: value)
 }
 
@@ -195,7 +195,7 @@ func loadCheckedVint(_ start: UnsafeRawPointer, end: UnsafeRawPointer) -> (value
     guard start < end else { return nil }
     let extra: Int = (~start.load(as: UInt8.self)).leadingZeroBitCount
     guard end - start > extra else { return nil }
-    var place: UnsafeRawPointer = start
-    let value: Int = loadVint(&place)
-    return value < 0 ? nil : (value, place)
+    var cursor: UnsafeRawPointer = start
+    let value: Int = loadVint(&cursor)
+    return value < 0 ? nil : (value, cursor)
 }

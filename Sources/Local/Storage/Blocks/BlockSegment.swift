@@ -33,13 +33,13 @@ struct BlockRow {
 
     @inline(__always)
     init(at start: UnsafeRawPointer) {
-        var place: UnsafeRawPointer = start
-        self.shared = loadVint(&place)
-        let suffixCount: Int = loadVint(&place)
-        let bodyCount: Int = loadVint(&place)
-        self.suffix = UnsafeRawBufferPointer(start: place, count: suffixCount)
-        self.body = UnsafeRawBufferPointer(start: place + suffixCount, count: bodyCount)
-        self.next = place + (suffixCount &+ bodyCount)
+        var cursor: UnsafeRawPointer = start
+        self.shared = loadVint(&cursor)
+        let suffixCount: Int = loadVint(&cursor)
+        let bodyCount: Int = loadVint(&cursor)
+        self.suffix = UnsafeRawBufferPointer(start: cursor, count: suffixCount)
+        self.body = UnsafeRawBufferPointer(start: cursor + suffixCount, count: bodyCount)
+        self.next = cursor + (suffixCount &+ bodyCount)
     }
 }
 
@@ -66,17 +66,17 @@ struct BlockSegment {
         self.flags = SegmentFlags(rawValue: start.load(as: UInt8.self))
         let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         self.key = UnsafeRawBufferPointer(start: start + 3, count: keyCount)
-        var place: UnsafeRawPointer = start + (3 &+ keyCount)
-        self.afterKey = place
-        if flags.contains(.deletion) { place += Deletion.byteCount }
+        var cursor: UnsafeRawPointer = start + (3 &+ keyCount)
+        self.afterKey = cursor
+        if flags.contains(.deletion) { cursor += Deletion.byteCount }
         if flags.contains(.staticRow) {
-            let count: Int = loadVint(&place)
-            place += count
+            let count: Int = loadVint(&cursor)
+            cursor += count
         }
-        self.rowCount = loadVint(&place)
-        self.restarts = place
-        if rowCount > BlockSegment.restartInterval { place += BlockSegment.restartCount(rowCount) &* 4 }
-        self.rows = place
+        self.rowCount = loadVint(&cursor)
+        self.restarts = cursor
+        if rowCount > BlockSegment.restartInterval { cursor += BlockSegment.restartCount(rowCount) &* 4 }
+        self.rows = cursor
     }
 
     /// Fast path for a segment that is a complete single-row partition with no flags. Returns nil for other segments,
@@ -91,13 +91,14 @@ struct BlockSegment {
         let clusteringCount = Int(afterKey.load(fromByteOffset: 2, as: Int8.self))
         var bodyCount = Int(afterKey.load(fromByteOffset: 3, as: UInt8.self))
         guard clusteringCount >= 0, bodyCount < 0xC0 else { return nil }
-        var place: UnsafeRawPointer = afterKey + 4
+        var cursor: UnsafeRawPointer = afterKey + 4
         if _fastPath(bodyCount >= 0x80) {
-            bodyCount = (bodyCount << 8 &+ Int(place.load(as: UInt8.self))) &- 0x8000
-            place += 1
+            bodyCount = (bodyCount << 8 &+ Int(cursor.load(as: UInt8.self))) &- 0x8000
+            cursor += 1
         }
         return RowBatch.Row(
-            key: (start + 3, keyCount), clustering: (place, clusteringCount), body: (place + clusteringCount, bodyCount)
+            key: (start + 3, keyCount), clustering: (cursor, clusteringCount),
+            body: (cursor + clusteringCount, bodyCount)
         )
     }
 
@@ -116,9 +117,9 @@ struct BlockSegment {
     /// Empty if this segment has no static row.
     var staticRow: UnsafeRawBufferPointer {
         guard flags.contains(.staticRow) else { return UnsafeRawBufferPointer(start: nil, count: 0) }
-        var place: UnsafeRawPointer = flags.contains(.deletion) ? afterKey + Deletion.byteCount : afterKey
-        let count: Int = loadVint(&place)
-        return UnsafeRawBufferPointer(start: place, count: count)
+        var cursor: UnsafeRawPointer = flags.contains(.deletion) ? afterKey + Deletion.byteCount : afterKey
+        let count: Int = loadVint(&cursor)
+        return UnsafeRawBufferPointer(start: cursor, count: count)
     }
 
     /// Returns the address of a restart point, which is row `restart * 16`.
@@ -220,35 +221,35 @@ struct BlockSegment {
         guard end - start >= 4 else { return false }
         let flags = SegmentFlags(rawValue: start.load(as: UInt8.self))
         let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
-        var place: UnsafeRawPointer = start + 3
-        guard flags.isSubset(of: .all), end - place > keyCount else { return false }
-        place += keyCount
+        var cursor: UnsafeRawPointer = start + 3
+        guard flags.isSubset(of: .all), end - cursor > keyCount else { return false }
+        cursor += keyCount
         if flags.contains(.deletion) {
-            guard end - place > Deletion.byteCount else { return false }
-            place += Deletion.byteCount
+            guard end - cursor > Deletion.byteCount else { return false }
+            cursor += Deletion.byteCount
         }
         if flags.contains(.staticRow) {
-            guard let (count, next) = loadCheckedVint(place, end: end), end - next > count else { return false }
-            place = next + count
+            guard let (count, next) = loadCheckedVint(cursor, end: end), end - next > count else { return false }
+            cursor = next + count
         }
-        guard let (rowCount, next) = loadCheckedVint(place, end: end), rowCount <= (end - next) / 3
+        guard let (rowCount, next) = loadCheckedVint(cursor, end: end), rowCount <= (end - next) / 3
         else { return false }
-        place = next
-        let restarts: UnsafeRawPointer = place
+        cursor = next
+        let restarts: UnsafeRawPointer = cursor
         if rowCount > restartInterval {
-            guard end - place >= restartCount(rowCount) * 4 else { return false }
-            place += restartCount(rowCount) * 4
+            guard end - cursor >= restartCount(rowCount) * 4 else { return false }
+            cursor += restartCount(rowCount) * 4
         }
-        return areWellFormed(rows: place, count: rowCount, restarts: restarts, end: end)
+        return areWellFormed(rows: cursor, count: rowCount, restarts: restarts, end: end)
     }
 
     private static func areWellFormed(
         rows: UnsafeRawPointer, count: Int, restarts: UnsafeRawPointer, end: UnsafeRawPointer
     ) -> Bool {
-        var place: UnsafeRawPointer = rows
+        var cursor: UnsafeRawPointer = rows
         var previousCount = 0
         for index in 0..<count {
-            guard let (shared, a) = loadCheckedVint(place, end: end), let (suffix, b) = loadCheckedVint(a, end: end),
+            guard let (shared, a) = loadCheckedVint(cursor, end: end), let (suffix, b) = loadCheckedVint(a, end: end),
                 let (body, c) = loadCheckedVint(b, end: end), shared <= previousCount, suffix <= end - c,
                 body <= end - c - suffix
             else { return false }
@@ -257,13 +258,13 @@ struct BlockSegment {
                 if count > restartInterval {
                     let offset: Int = index / restartInterval * 4
                     let stored = Int(UInt32(bigEndian: restarts.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
-                    guard stored == place - rows else { return false }
+                    guard stored == cursor - rows else { return false }
                 }
             }
             previousCount = shared + suffix
-            place = c + (suffix + body)
+            cursor = c + (suffix + body)
         }
-        return place == end
+        return cursor == end
     }
 }
 

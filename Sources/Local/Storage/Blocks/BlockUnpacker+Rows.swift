@@ -43,10 +43,10 @@ extension BlockUnpacker {
         guard number <= shapeCount else { return false }
         if number == 0 { return unpackUnsplitRow(shared, suffixCount) }
         let shape: RowShape = shapes[number &- 1]
-        var place: UnsafeRawPointer = lengths
+        var cursor: UnsafeRawPointer = lengths
         var (lengthsByteCount, valuesByteCount): (Int, Int) = (0, 0)
         for _ in 0..<shape.valueCount {
-            guard let count = readCheckedLength(&place, lengthsEnd) else { return false }
+            guard let count = readCheckedLength(&cursor, lengthsEnd) else { return false }
             lengthsByteCount &+= vintByteCount(count)
             valuesByteCount &+= count
             guard valuesByteCount <= end - bodies else { return false }

@@ -38,9 +38,9 @@ struct BlockUnpacker {
     static func unpack(_ packed: UnsafeRawBufferPointer) -> UnsafeMutableRawBufferPointer? {
         guard let start = packed.baseAddress else { return nil }
         let end: UnsafeRawPointer = start + packed.count
-        var place: UnsafeRawPointer = start + 1
-        guard packed.count > 1, let byteCount = readCheckedLength(&place, end),
-            let segmentCount = readCheckedLength(&place, end),
+        var cursor: UnsafeRawPointer = start + 1
+        guard packed.count > 1, let byteCount = readCheckedLength(&cursor, end),
+            let segmentCount = readCheckedLength(&cursor, end),
             // No stored item expands more than 16 times, and each segment takes at least one byte.
             segmentCount > 0, segmentCount < packed.count, byteCount <= packed.count &* 17,
             byteCount <= BlockEnvelope.rawByteCountLimit,
@@ -49,7 +49,7 @@ struct BlockUnpacker {
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: byteCount, alignment: 16)
         let traits = PackedBlock.Traits(rawValue: start.load(as: UInt8.self))
         let isWhole: Bool = withUnsafeTemporaryAllocation(of: RowShape.self, capacity: RowShape.limit) { shapes in
-            guard var unpacker = BlockUnpacker(traits, segmentCount, place, end, shapes, to: memory) else {
+            guard var unpacker = BlockUnpacker(traits, segmentCount, cursor, end, shapes, to: memory) else {
                 return false
             }
             return unpacker.run(memory)
@@ -63,21 +63,22 @@ struct BlockUnpacker {
         _ traits: PackedBlock.Traits, _ segmentCount: Int, _ start: UnsafeRawPointer, _ end: UnsafeRawPointer,
         _ shapes: UnsafeMutableBufferPointer<RowShape>, to memory: UnsafeMutableRawBufferPointer
     ) {
-        var place: UnsafeRawPointer = start
-        guard traits.isSubset(of: .all), let target = memory.baseAddress, let segments = readCheckedLength(&place, end),
-            let shapesByteCount = readCheckedLength(&place, end), let lengths = readCheckedLength(&place, end),
-            let times = readCheckedLength(&place, end), let keys = readCheckedLength(&place, end)
+        var cursor: UnsafeRawPointer = start
+        guard traits.isSubset(of: .all), let target = memory.baseAddress,
+            let segments = readCheckedLength(&cursor, end),
+            let shapesByteCount = readCheckedLength(&cursor, end), let lengths = readCheckedLength(&cursor, end),
+            let times = readCheckedLength(&cursor, end), let keys = readCheckedLength(&cursor, end)
         else { return nil }
         let ordinals: Int = traits.contains(.explicitTokens) ? segmentCount &* 8 : 0
-        var left: Int = end - place
+        var left: Int = end - cursor
         for count in [ordinals, segments, shapesByteCount, lengths, times, keys] {
             guard count <= left else { return nil }
             left -= count
         }
         self.traits = traits
         self.segmentCount = segmentCount
-        self.ordinals = place
-        self.segments = place + ordinals
+        self.ordinals = cursor
+        self.segments = cursor + ordinals
         self.segmentsEnd = self.segments + segments
         self.lengths = segmentsEnd + shapesByteCount
         self.lengthsEnd = self.lengths + lengths
@@ -90,9 +91,9 @@ struct BlockUnpacker {
         self.target = target
         self.limit = target + (memory.count - PackedBlock.countByteCount - segmentCount * PackedBlock.entryByteCount)
         self.shapes = shapes
-        place = segmentsEnd
-        while place < self.lengths {
-            guard shapeCount < RowShape.limit, let shape = RowShape(&place, self.lengths) else { return nil }
+        cursor = segmentsEnd
+        while cursor < self.lengths {
+            guard shapeCount < RowShape.limit, let shape = RowShape(&cursor, self.lengths) else { return nil }
             shapes.initializeElement(at: shapeCount, to: shape)
             shapeCount += 1
         }
@@ -204,26 +205,26 @@ struct BlockUnpacker {
 
 /// Writes a length. The caller has checked the output space.
 @inline(__always)
-func storeLength(_ value: Int, _ place: inout UnsafeMutableRawPointer) {
+func storeLength(_ value: Int, _ cursor: inout UnsafeMutableRawPointer) {
     if value < 0x80 {
-        place.storeBytes(of: UInt8(truncatingIfNeeded: value), as: UInt8.self)
-        place += 1
+        cursor.storeBytes(of: UInt8(truncatingIfNeeded: value), as: UInt8.self)
+        cursor += 1
     } else {
-        storeLongLength(value, &place)
+        storeLongLength(value, &cursor)
     }
 }
 
 @inline(never)
-private func storeLongLength(_ value: Int, _ place: inout UnsafeMutableRawPointer) {
+private func storeLongLength(_ value: Int, _ cursor: inout UnsafeMutableRawPointer) {
     let extra: Int = vintByteCount(value) - 1
     var first: UInt8 = 0xFF
     if extra < 8 {
         first = UInt8(truncatingIfNeeded: 0xFF00 >> extra) | UInt8(truncatingIfNeeded: value >> (extra * 8))
     }
-    place.storeBytes(of: first, as: UInt8.self)
+    cursor.storeBytes(of: first, as: UInt8.self)
     for index in 0..<extra {
-        (place + index + 1)
+        (cursor + index + 1)
             .storeBytes(of: UInt8(truncatingIfNeeded: value >> ((extra - 1 - index) * 8)), as: UInt8.self)
     }
-    place += extra + 1
+    cursor += extra + 1
 }

@@ -86,12 +86,12 @@ struct RowShape {
     var hasExpiry: Bool { flags & RowShape.markerExpires != 0 }
 
     /// Reads a shape and advances past it. Returns nil if it is malformed.
-    init?(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) {
-        guard let count = readCheckedLength(&place, end), count > 0, count <= end - place,
+    init?(_ cursor: inout UnsafeRawPointer, _ end: UnsafeRawPointer) {
+        guard let count = readCheckedLength(&cursor, end), count > 0, count <= end - cursor,
             (count - 1) % RowShape.cellByteCount == 0
         else { return nil }
-        flags = place.load(as: UInt8.self)
-        cells = place + 1
+        flags = cursor.load(as: UInt8.self)
+        cells = cursor + 1
         cellCount = (count - 1) / RowShape.cellByteCount
         guard flags & ~RowShape.rowFlags == 0 else { return nil }
         var byteCount: Int = PackedBlock.rowHeadByteCount + cellCount * RowShape.cellByteCount
@@ -107,7 +107,7 @@ struct RowShape {
         }
         self.valueCount = valueCount
         fixedByteCount = byteCount
-        place += count
+        cursor += count
     }
 }
 
@@ -120,14 +120,14 @@ func vintByteCount(_ value: Int) -> Int {
 
 /// Reads a length and advances past it. Returns nil if it extends past `end` or is negative.
 @inline(__always)
-func readCheckedLength(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) -> Int? {
-    guard place < end else { return nil }
-    let first: UInt8 = place.load(as: UInt8.self)
+func readCheckedLength(_ cursor: inout UnsafeRawPointer, _ end: UnsafeRawPointer) -> Int? {
+    guard cursor < end else { return nil }
+    let first: UInt8 = cursor.load(as: UInt8.self)
     if first < 0x80 {
-        place += 1
+        cursor += 1
         return Int(first)
     }
-    guard let (value, next) = loadCheckedVint(place, end: end) else { return nil }
-    place = next
+    guard let (value, next) = loadCheckedVint(cursor, end: end) else { return nil }
+    cursor = next
     return value
 }

@@ -72,33 +72,33 @@ struct RowSplitter: ~Copyable {
         let flags: UInt8 = start.load(as: UInt8.self)
         guard flags & ~RowShape.rowFlags == 0 else { return false }
         let time = Int64(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: Int64.self))
-        var place: UnsafeRawPointer = start + PackedBlock.rowHeadByteCount
+        var cursor: UnsafeRawPointer = start + PackedBlock.rowHeadByteCount
         writeTime(time)
         shape.removeAll()
         shape.write(flags)
         if flags & RowShape.markerExpires != 0 {
-            guard end - place >= RowShape.expiryByteCount else { return false }
-            splitTimes(RowShape.expiring, time, &place)
+            guard end - cursor >= RowShape.expiryByteCount else { return false }
+            splitTimes(RowShape.expiring, time, &cursor)
         }
-        while place < end {
-            guard end - place >= RowShape.cellByteCount else { return false }
-            let cell: UInt8 = place.load(fromByteOffset: 2, as: UInt8.self)
+        while cursor < end {
+            guard end - cursor >= RowShape.cellByteCount else { return false }
+            let cell: UInt8 = cursor.load(fromByteOffset: 2, as: UInt8.self)
             guard cell & ~RowShape.cellFlags == 0 else { return false }
-            shape.write(UnsafeRawBufferPointer(start: place, count: RowShape.cellByteCount))
-            place += RowShape.cellByteCount
+            shape.write(UnsafeRawBufferPointer(start: cursor, count: RowShape.cellByteCount))
+            cursor += RowShape.cellByteCount
             if cell != 0 {
-                guard end - place >= RowSplitter.timesByteCount(cell) else { return false }
-                splitTimes(cell, time, &place)
+                guard end - cursor >= RowSplitter.timesByteCount(cell) else { return false }
+                splitTimes(cell, time, &cursor)
             }
             if cell & RowShape.tombstone == 0 {
                 // A length that is not minimally encoded would not round-trip.
-                let before: UnsafeRawPointer = place
-                guard let count = readCheckedLength(&place, end), place - before == vintByteCount(count),
-                    count <= end - place
+                let before: UnsafeRawPointer = cursor
+                guard let count = readCheckedLength(&cursor, end), cursor - before == vintByteCount(count),
+                    count <= end - cursor
                 else { return false }
                 lengths.writeLength(count)
-                bodies.write(UnsafeRawBufferPointer(start: place, count: count))
-                place += count
+                bodies.write(UnsafeRawBufferPointer(start: cursor, count: count))
+                cursor += count
             }
         }
         return true
@@ -110,24 +110,24 @@ struct RowSplitter: ~Copyable {
     }
 
     /// Splits off the timestamp, TTL and expiration time of a cell. The caller has checked the input bounds.
-    private mutating func splitTimes(_ cell: UInt8, _ rowTime: Int64, _ place: inout UnsafeRawPointer) {
+    private mutating func splitTimes(_ cell: UInt8, _ rowTime: Int64, _ cursor: inout UnsafeRawPointer) {
         var time: Int64 = rowTime
         var ttl: UInt32 = 0
         if cell & RowShape.ownTimestamp != 0 {
-            time = Int64(bigEndian: place.loadUnaligned(as: Int64.self))
+            time = Int64(bigEndian: cursor.loadUnaligned(as: Int64.self))
             times.writeVint(time &- rowTime)
-            place += 8
+            cursor += 8
         }
         if cell & RowShape.expiring != 0 {
-            ttl = UInt32(bigEndian: place.loadUnaligned(as: UInt32.self))
+            ttl = UInt32(bigEndian: cursor.loadUnaligned(as: UInt32.self))
             times.writeVint(Int64(ttl) &- Int64(lastTTL))
             lastTTL = ttl
-            place += 4
+            cursor += 4
         }
         if cell & RowShape.mortal != 0 {
-            let seconds = Int64(bigEndian: place.loadUnaligned(as: Int64.self))
+            let seconds = Int64(bigEndian: cursor.loadUnaligned(as: Int64.self))
             times.writeVint(seconds &- PackedBlock.expectedSeconds(timestamp: time, ttl: ttl))
-            place += 8
+            cursor += 8
         }
     }
 

@@ -140,9 +140,9 @@ public final class CommitLogShard: @unchecked Sendable {
     private func noteTable(_ table: UUID, _ position: LogPosition) {
         if lastTable < tables.count, tables[lastTable].table == table {
             tables[lastTable].last = position
-        } else if let place = tables.firstIndex(where: { $0.table == table }) {
-            tables[place].last = position
-            lastTable = place
+        } else if let index = tables.firstIndex(where: { $0.table == table }) {
+            tables[index].last = position
+            lastTable = index
         } else {
             lastTable = tables.count
             tables.append((table, position))

@@ -48,8 +48,8 @@ package struct LogReplay: ~Copyable {
         package internal(set) var remarks: [String] = []
         /// A message for each corruption.
         package var warnings: [String] {
-            corruptions.map { damage in
-                guard case .damaged(let file, let offset, let reason) = damage else { return "\(damage)" }
+            corruptions.map { corruption in
+                guard case .damaged(let file, let offset, let reason) = corruption else { return "\(corruption)" }
                 return "\(file) is corrupt at offset \(offset): \(reason)"
             }
         }

@@ -246,8 +246,9 @@ final class LogSegments: Sendable {
     private func spareCount(_ state: inout State) -> Int {
         let now: UInt64 = host.time.monotonicNanoseconds
         state.rolls.removeAll { now &- $0 > LogSegments.keptNanoseconds }
-        let most: Int = min(LogSegments.spareLimit.count, options.totalByteCount / options.segmentByteCount / 4)
-        return max(1, min(most, state.rolls.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
+        let maximumSpareCount: Int = min(
+            LogSegments.spareLimit.count, options.totalByteCount / options.segmentByteCount / 4)
+        return max(1, min(maximumSpareCount, state.rolls.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
     }
 
     /// Prepares a spare segment unless there are enough, and returns whether it did. The oldest clean segment is

@@ -79,18 +79,18 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Starts as many compactions as there are free slots.
     func startCompactions() {
-        while !shard.isClosed, let wish = nextRequest() {
+        while !shard.isClosed, let request = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
-            wish.table.compaction.claim(wish.generations)
+            request.table.compaction.claim(request.generations)
             runningCompactions[id] = BackgroundCompaction(
-                byteCount: wish.byteCount,
+                byteCount: request.byteCount,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
-                    await execute(wish)
-                    wish.table.compaction.unclaim(wish.generations)
-                    wish.table.compactionLock.unlockShared()
+                    await execute(request)
+                    request.table.compaction.unclaim(request.generations)
+                    request.table.compactionLock.unlockShared()
                     runningCompactions[id] = nil
                     // The output may enable another compaction. A postponed one waits for the next trigger.
-                    if wish.table.compaction.failure == nil { requestCompaction(wish.table) }
+                    if request.table.compaction.failure == nil { requestCompaction(request.table) }
                     startCompactions()
                     withExtendedLifetime(shard) {}
                 })
@@ -113,32 +113,32 @@ package final class CompactionScheduler: @unchecked Sendable {
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
             guard !table.compaction.isBlocked, table.compactionLock.isOpen else { return false }
-            let wishes: [CompactionRequest] = table.compactionRequests
-            if let wish = wishes.first(where: { hasFreeSlot(for: $0.byteCount) }),
-                best.map({ wish.byteCount < $0.byteCount }) ?? true
+            let requests: [CompactionRequest] = table.compactionRequests
+            if let request = requests.first(where: { hasFreeSlot(for: $0.byteCount) }),
+                best.map({ request.byteCount < $0.byteCount }) ?? true
             {
-                best = wish
+                best = request
             }
-            return wishes.isEmpty
+            return requests.isEmpty
         }
         guard let best, best.table.compactionLock.tryLockShared() else { return nil }
         return best
     }
 
-    private func execute(_ wish: CompactionRequest) async {
-        let table: TableStore = wish.table
-        let generations: [UInt64] = table.sstables(wish.generations).map(\.generation)
+    private func execute(_ request: CompactionRequest) async {
+        let table: TableStore = request.table
+        let generations: [UInt64] = table.sstables(request.generations).map(\.generation)
         guard !table.compaction.isBlocked, table.compaction.isAutoCompactionEnabled, !shard.isClosed,
             !generations.isEmpty
         else {
             return
         }
         // Since the request was made, older rows may have arrived or purging may have been put on hold.
-        if wish.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
+        if request.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
             return table.compaction.invalidateRequests()
         }
         do throws(StorageError) {
-            switch wish.kind {
+            switch request.kind {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
             case .merge:

@@ -97,8 +97,8 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
         // The ring is already split among the node's shards.
         let base: Int = max(1, baseShardCount / max(1, scene.shardCount))
-        let most: Int = PieceCount.nearest(density / max(1, minimumByteCount * 1.414))
+        let maximumPieceCount: Int = PieceCount.nearest(density / max(1, minimumByteCount * 1.414))
         let grown: Double = density / (targetByteCount * Double(base))
-        return min(most, base * PieceCount.nearest(grown, exponent: 1 - growth))
+        return min(maximumPieceCount, base * PieceCount.nearest(grown, exponent: 1 - growth))
     }
 }

@@ -98,10 +98,10 @@ final class DeadPartition {
         guard let first = index(of: clustering) else { return nil }
         let slice: ClusteringSlice? = comparison?.slices.firstEnding(after: clustering) ?? comparison?.slices.last
         let near: [UInt8] = isReversed ? ranges[first].end : ranges[first].start
-        var passage = DeadRowSkip(near: near, bound: near, position: .start)
+        var skippedRows = DeadRowSkip(near: near, bound: near, position: .start)
         var index: Int = first
         while ranges.indices.contains(index), ranges[index].hashes.deadSince <= now,
-            passage.bound == (isReversed ? ranges[index].end : ranges[index].start)
+            skippedRows.bound == (isReversed ? ranges[index].end : ranges[index].start)
         {
             if let comparison, let slice {
                 guard
@@ -109,15 +109,15 @@ final class DeadPartition {
                         of: ranges[index], comparison.graceStart, slice,
                         enteredAt: index == first ? clustering : nil, isReversed: isReversed)
                 else { break }
-                passage.sum += sum
+                skippedRows.sum += sum
             }
-            passage.bound = isReversed ? ranges[index].start : ranges[index].end
-            passage.position = max(passage.position, ranges[index].position)
+            skippedRows.bound = isReversed ? ranges[index].start : ranges[index].end
+            skippedRows.position = max(skippedRows.position, ranges[index].position)
             index += isReversed ? -1 : 1
         }
         if index == first { return nil }
-        if comparison != nil { passage.edges = edges(from: first, to: index, isReversed: isReversed) }
-        return passage
+        if comparison != nil { skippedRows.edges = edges(from: first, to: index, isReversed: isReversed) }
+        return skippedRows
     }
 
     /// Returns a range's contribution to the digest of a read, or nil if it is unknown.

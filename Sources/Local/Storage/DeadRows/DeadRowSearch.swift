@@ -14,12 +14,12 @@ extension TableStore {
         guard !dead.isSearching, shard.isOpen, !shard.isClosed else { return }
         dead.beginSearch()
         shard.maintenance.deadRowSearches[id] = shard.host.background.run("find dead rows", on: shard.loop) { [self] in
-            while let place = dead.nextOrigin() {
+            while let scanOrigin = dead.nextOrigin() {
                 do throws(StorageError) {
                     for isReversed in [false, true] {
-                        var next: [UInt8]? = place.clustering
+                        var next: [UInt8]? = scanOrigin.clustering
                         while let origin = next {
-                            next = try await search(TombstoneScan(place, from: origin, isReversed: isReversed))
+                            next = try await search(TombstoneScan(scanOrigin, from: origin, isReversed: isReversed))
                         }
                     }
                 } catch {
@@ -58,9 +58,9 @@ extension TableStore {
                 note(walk)
                 return stepCount < TableStore.worthwhileStepCount ? nil : walk.origin
             }
-            if let passage = cursor.skipDeadRows(at: now) {
-                note(walk, upTo: passage.near)
-                walk.skip(to: passage.bound)
+            if let skippedRows = cursor.skipDeadRows(at: now) {
+                note(walk, upTo: skippedRows.near)
+                walk.skip(to: skippedRows.bound)
                 continue
             }
             guard let found = try DeadRowHashes(cursor, now: now, scratch: &scratch) else {

@@ -56,9 +56,9 @@ final class DeadRows {
     }
 
     /// Queues a dead row for a scan of its neighbors. Returns false if it is already queued or the queue is full.
-    func enqueueScan(_ place: ScanOrigin) -> Bool {
-        guard pendingOrigins.count < DeadRows.originLimit, !pendingOrigins.contains(place) else { return false }
-        pendingOrigins.append(place)
+    func enqueueScan(_ scanOrigin: ScanOrigin) -> Bool {
+        guard pendingOrigins.count < DeadRows.originLimit, !pendingOrigins.contains(scanOrigin) else { return false }
+        pendingOrigins.append(scanOrigin)
         return true
     }
 

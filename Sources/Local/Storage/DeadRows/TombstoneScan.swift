@@ -25,9 +25,9 @@ final class TombstoneScan {
     /// Whether the rows passed since `origin` have been invalidated.
     var isInvalidated = false
 
-    init(_ place: DeadRows.ScanOrigin, from origin: [UInt8], isReversed: Bool) {
-        self.token = place.token
-        self.key = place.key
+    init(_ scanOrigin: DeadRows.ScanOrigin, from origin: [UInt8], isReversed: Bool) {
+        self.token = scanOrigin.token
+        self.key = scanOrigin.key
         self.origin = origin
         self.isReversed = isReversed
     }

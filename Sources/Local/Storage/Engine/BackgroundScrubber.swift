@@ -132,11 +132,11 @@ final class BackgroundScrubber: @unchecked Sendable {
             throw error
         }
         await medium.close()
-        if let damage = outcome.damage, table.rangeState.corruptSSTables[generation] == nil,
+        if let corruption = outcome.damage, table.rangeState.corruptSSTables[generation] == nil,
             table.sstables.contains(where: { $0.generation == generation })
         {
             corruptionCount += 1
-            shard.maintenance.corruption.corruptionFound(in: generation, of: table, damage)
+            shard.maintenance.corruption.corruptionFound(in: generation, of: table, corruption)
         }
         if let end = outcome.end {
             cycle.offset = end

@@ -182,17 +182,18 @@ final class CorruptionHandler: @unchecked Sendable {
     /// Determines which tokens a corrupt SSTable has lost.
     @discardableResult
     func examine(_ generation: UInt64, of table: TableStore) async throws(StorageError) -> TokenRanges {
-        guard let damaged = table.rangeState.corruptSSTables[generation] else { return TokenRanges.none }
-        if let known = damaged.lost { return known }
+        guard let corruptSSTable = table.rangeState.corruptSSTables[generation] else { return TokenRanges.none }
+        if let known = corruptSSTable.lost { return known }
         let lost: TokenRanges
         if let file = table.sstables.first(where: { $0.generation == generation }) {
             lost = try await file.table.findUnreadableTokens()
         } else {
-            lost = try await recover(damaged, of: table)
+            lost = try await recover(corruptSSTable, of: table)
         }
         // More of the SSTable may have been unreadable when the rows were fetched.
-        if !lost.contains(damaged.entry.tokens), table.rangeState.corruptSSTables[generation]?.isTainted == true {
-            try await keepTaint(of: damaged, in: table)
+        if !lost.contains(corruptSSTable.entry.tokens), table.rangeState.corruptSSTables[generation]?.isTainted == true
+        {
+            try await keepTaint(of: corruptSSTable, in: table)
         }
         guard table.rangeState.corruptSSTables[generation] != nil else { return TokenRanges.none }
         if let known = table.rangeState.corruptSSTables[generation]?.lost { return known }
@@ -211,14 +212,14 @@ final class CorruptionHandler: @unchecked Sendable {
 
     /// Schedules an SSTable for reexamination if it could not be opened before and now can.
     func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) {
-        guard let damaged = table.rangeState.corruptSSTables[generation], !damaged.isReadable,
-            damaged.entry.byteCount > 0
+        guard let corruptSSTable = table.rangeState.corruptSSTables[generation], !corruptSSTable.isReadable,
+            corruptSSTable.entry.byteCount > 0
         else {
             return
         }
         do throws(StorageError) {
             let file: LiveSSTable = try await LiveSSTable.open(
-                damaged.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
+                corruptSSTable.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
             await file.table.close()
         } catch {
             guard case .damaged = error else { throw error }
@@ -230,20 +231,24 @@ final class CorruptionHandler: @unchecked Sendable {
     /// Retries opening an SSTable, and serves whatever can be salvaged.
     ///
     /// - Returns: the tokens with lost data, which are all of the entry's tokens if nothing is salvaged.
-    private func recover(_ damaged: CorruptSSTable, of table: TableStore) async throws(StorageError) -> TokenRanges {
-        let (generation, all): (UInt64, TokenRanges) = (damaged.entry.generation, TokenRanges([damaged.entry.tokens]))
+    private func recover(_ corruptSSTable: CorruptSSTable, of table: TableStore) async throws(StorageError)
+        -> TokenRanges
+    {
+        let (generation, all): (UInt64, TokenRanges) = (
+            corruptSSTable.entry.generation, TokenRanges([corruptSSTable.entry.tokens])
+        )
         var (file, lost): (LiveSSTable?, TokenRanges) = (nil, all)
         do throws(StorageError) {
             // The disk failure may have been transient.
             file = try await LiveSSTable.open(
-                damaged.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
+                corruptSSTable.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
             lost = TokenRanges.none
         } catch {
             guard case .damaged = error else { throw error }
             do throws(StorageError) {
                 let found: SalvagedTable? = try await SSTable.salvage(
-                    path: damaged.path, disk: shard.host.disk, clip: damaged.entry.tokens, of: table.id)
-                file = found.map { LiveSSTable($0.table, entry: damaged.entry) }
+                    path: corruptSSTable.path, disk: shard.host.disk, clip: corruptSSTable.entry.tokens, of: table.id)
+                file = found.map { LiveSSTable($0.table, entry: corruptSSTable.entry) }
                 lost = found?.lost ?? all
             } catch .disk(.notFound) {
                 return all

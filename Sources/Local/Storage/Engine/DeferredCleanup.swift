@@ -54,14 +54,14 @@ struct DeferredCleanup {
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
         let rewrite: CutoffRewrite = CutoffRewrite(file: file, cutoffs: [], unreadable: discarded.union(unreadable))
-        let copies: [LiveSSTable] = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
+        let rewritten: [LiveSSTable] = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
         // A truncation holds this gate while it reads the list of SSTables.
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
-        guard !shard.isClosed, let damaged = table.rangeState.corruptSSTables[file.generation],
-            damaged.entry.discarded == discarded
+        guard !shard.isClosed, let corruptSSTable = table.rangeState.corruptSSTables[file.generation],
+            corruptSSTable.entry.discarded == discarded
         else {
-            await shard.directory.discard(copies, of: table)
+            await shard.directory.discard(rewritten, of: table)
             throw .cancelled
         }
         let placeholders: [ShardManifest.File] = unreadable.runs.map {
@@ -69,12 +69,14 @@ struct DeferredCleanup {
         }
         try await table.change([file.entry.tokens]) { () throws(StorageError) in
             try await shard.directory.editManifest {
-                $0.replace([file.generation], with: copies.map(\.entry) + placeholders, in: table.id)
+                $0.replace([file.generation], with: rewritten.map(\.entry) + placeholders, in: table.id)
             }
-            for entry in placeholders { shard.maintenance.corruption.quarantine(entry, of: table, damaged.reason) }
-            table.replaceSSTables(removing: [file.generation], adding: copies)
+            for entry in placeholders {
+                shard.maintenance.corruption.quarantine(entry, of: table, corruptSSTable.reason)
+            }
+            table.replaceSSTables(removing: [file.generation], adding: rewritten)
         }
-        shard.addCleanupCandidates(copies, of: table)
+        shard.addCleanupCandidates(rewritten, of: table)
         shard.maintenance.corruption.scheduleExamination(at: placeholders.map(\.generation), of: table)
     }
 }

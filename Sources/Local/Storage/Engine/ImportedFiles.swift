@@ -33,8 +33,8 @@ struct ImportedFiles {
         do throws(DiskError) {
             try await disk.createDirectory(gathered.folder)
             for (index, path) in paths.enumerated() {
-                let place: String = try await gathered.linkable(path, as: gathered.folder + "/\(index).sst")
-                gathered.files.append(File(path: place, tokens: SnapshotFileName.tokens(of: path)))
+                let linkablePath: String = try await gathered.linkable(path, as: gathered.folder + "/\(index).sst")
+                gathered.files.append(File(path: linkablePath, tokens: SnapshotFileName.tokens(of: path)))
             }
         } catch {
             await gathered.remove()

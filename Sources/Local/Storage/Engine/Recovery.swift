@@ -39,25 +39,26 @@ final class Recovery: @unchecked Sendable {
             for table in shard.directory.manifest.tables where !table.isDropped {
                 guard !table.files.isEmpty else { continue }
                 let store: TableStore = store(of: table.id, in: shard)
-                var files: [LiveSSTable] = []
-                for file in table.files {
+                var sstables: [LiveSSTable] = []
+                for entry in table.files {
                     do throws(StorageError) {
                         let opened: LiveSSTable = try await LiveSSTable.open(
-                            file, folder: shard.directory.folder, disk: host.disk, of: table.id)
-                        guard file.discarded.isEmpty else {
+                            entry, folder: shard.directory.folder, disk: host.disk, of: table.id)
+                        guard entry.discarded.isEmpty else {
                             await opened.table.close()
                             throw .damaged(
-                                file: opened.table.path, offset: 0, reason: "the SSTable missed a cleanup, which will run now")
+                                file: opened.table.path, offset: 0,
+                                reason: "the SSTable missed a cleanup, which will run now")
                         }
-                        files.append(opened)
+                        sstables.append(opened)
                     } catch {
                         guard case .damaged = error else { throw error }
-                        shard.maintenance.corruption.quarantine(file, of: store, error)
+                        shard.maintenance.corruption.quarantine(entry, of: store, error)
                     }
                 }
-                store.replaceSSTables(removing: [], adding: files)
+                store.replaceSSTables(removing: [], adding: sstables)
                 // Manifests in earlier formats lack tombstone summaries. The next edit records them.
-                shard.directory.manifest.replace(files.map(\.generation), with: files.map(\.entry), in: table.id)
+                shard.directory.manifest.replace(sstables.map(\.generation), with: sstables.map(\.entry), in: table.id)
             }
         }
     }
@@ -71,8 +72,8 @@ final class Recovery: @unchecked Sendable {
         return last
     }
 
-    /// Replays one commit log record that shard `writer` wrote.
-    func replay(writer: Int, position: LogPosition, _ mutation: RawSpan) throws(StorageError) {
+    /// Replays one commit log record that `sourceShard` wrote.
+    func replay(sourceShard: Int, position: LogPosition, _ mutation: RawSpan) throws(StorageError) {
         let table: UUID
         let token: Token
         do throws(DecodingError) {
@@ -84,7 +85,7 @@ final class Recovery: @unchecked Sendable {
             rejectedCount += 1
             return
         }
-        if isFlushed(table, writer: writer, position) { return }
+        if isFlushed(table, sourceShard: sourceShard, position) { return }
         let shard: ShardStore = shards[slices.shard(of: token)]
         if shard.directory.manifest.table(table)?.isDropped == true { return }
         let store: TableStore = store(of: table, in: shard)
@@ -139,16 +140,17 @@ final class Recovery: @unchecked Sendable {
     var tables: Set<UUID> { Set(shards.flatMap(\.tableIDs)) }
 
     /// Records that the commit log may have held more writes to these tables than were replayed.
-    func recordCommitLogLoss(of tables: Set<UUID>, _ damage: StorageError) async throws(StorageError) {
+    func recordCommitLogLoss(of tables: Set<UUID>, _ corruption: StorageError) async throws(StorageError) {
         for shard in shards {
             let stores: [TableStore] = shard.tableIDs.filter { tables.contains($0) }.compactMap { shard.table($0) }
-            try await shard.maintenance.corruption.recordCommitLogLoss(of: stores, damage)
+            try await shard.maintenance.corruption.recordCommitLogLoss(of: stores, corruption)
         }
     }
 
-    private func isFlushed(_ table: UUID, writer: Int, _ position: LogPosition) -> Bool {
-        if let flushed = inherited[DirtyTable(shard: writer, table: table)], position <= flushed { return true }
-        guard shards.indices.contains(writer), let entry = shards[writer].directory.manifest.table(table) else {
+    private func isFlushed(_ table: UUID, sourceShard: Int, _ position: LogPosition) -> Bool {
+        if let flushed = inherited[DirtyTable(shard: sourceShard, table: table)], position <= flushed { return true }
+        guard shards.indices.contains(sourceShard), let entry = shards[sourceShard].directory.manifest.table(table)
+        else {
             return false
         }
         return position <= entry.flushed

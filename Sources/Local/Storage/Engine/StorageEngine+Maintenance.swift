@@ -279,9 +279,9 @@ extension StorageEngine {
         }
         guard var sums: Figures = parts.first else { return ([], []) }
         for part in parts.dropFirst() {
-            for place in ids.indices {
-                sums.statistics[place].add(part.statistics[place])
-                sums.meters[place].add(part.meters[place])
+            for index in ids.indices {
+                sums.statistics[index].add(part.statistics[index])
+                sums.meters[index].add(part.meters[index])
             }
         }
         return sums
@@ -312,7 +312,7 @@ extension StorageEngine {
         }
         var sums: [PartitionSampler.Counts] = PartitionSampler.Kind.allCases.map { _ in PartitionSampler.Counts() }
         for part in parts {
-            for (place, counts) in part.enumerated() { sums[place].add(counts) }
+            for (index, counts) in part.enumerated() { sums[index].add(counts) }
         }
         return sums
     }

@@ -160,14 +160,14 @@ extension StorageEngine {
         let outcome: LogReplay.Outcome = try await LogReplay.run(passing, host: host, known: known) {
             (batch: LogReplay.Batch) async throws(StorageError) in
             try batch.visit { (position, mutation) throws(StorageError) in
-                try recovery.replay(writer: batch.shard, position: position, mutation)
+                try recovery.replay(sourceShard: batch.shard, position: position, mutation)
             }
             if recovery.isFull { try await recovery.flush() }
         }
-        if let damage = outcome.corruptions.first {
+        if let corruption = outcome.corruptions.first {
             let isRecoverable: Bool = outcome.absence == nil && !recovery.tables.contains { logLoss($0) == .final }
-            guard isRecoverable || options.commitFailurePolicy == .ignore else { throw damage }
-            try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, damage)
+            guard isRecoverable || options.commitFailurePolicy == .ignore else { throw corruption }
+            try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, corruption)
             if isRecoverable { notes.append("the data lost from the commit log will be restored from other replicas") }
         }
         // In periodic mode, a power failure can lose acknowledged writes that other replicas already have.

@@ -123,13 +123,13 @@ struct TableHealer {
         try await shard.directory.renewLossSalts(of: [table])
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
-        var copies: [LiveSSTable] = []
+        var rewritten: [LiveSSTable] = []
         do throws(StorageError) {
             for rewrite in rewrites {
-                if let copy = try await rewrite.run(for: table, in: shard) { copies.append(copy) }
+                if let copy = try await rewrite.run(for: table, in: shard) { rewritten.append(copy) }
             }
         } catch {
-            await shard.directory.discard(copies, of: table)
+            await shard.directory.discard(rewritten, of: table)
             if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
             throw error
         }
@@ -138,15 +138,15 @@ struct TableHealer {
         defer { shard.maintenance.flusher.flushGate.leave() }
         let removed: [UInt64] = old.map(\.generation)
         guard !shard.isClosed, Set(table.sstables.map(\.generation)).isSuperset(of: removed) else {
-            await shard.directory.discard(copies, of: table)
+            await shard.directory.discard(rewritten, of: table)
             throw .cancelled
         }
         try await table.change(old.map(\.entry.tokens)) { () throws(StorageError) in
             // Keep the copies if the edit fails, because it may have reached the disk anyway.
-            try await shard.directory.editManifest { $0.replace(removed, with: copies.map(\.entry), in: table.id) }
-            table.replaceSSTables(removing: removed, adding: copies)
+            try await shard.directory.editManifest { $0.replace(removed, with: rewritten.map(\.entry), in: table.id) }
+            table.replaceSSTables(removing: removed, adding: rewritten)
         }
-        shard.addCleanupCandidates(copies, of: table)
+        shard.addCleanupCandidates(rewritten, of: table)
         shard.directory.retire(old)
     }
 
@@ -164,8 +164,8 @@ struct TableHealer {
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> Written? {
         guard shard.isOpen else { throw .overloaded }
-        guard let damaged = table.rangeState.corruptSSTables[generation] else { return nil }
-        if !damaged.isReadable { try await shard.backups.keepRecoverable(unopened: damaged, of: table) }
+        guard let corruptSSTable = table.rangeState.corruptSSTables[generation] else { return nil }
+        if !corruptSSTable.isReadable { try await shard.backups.keepRecoverable(unopened: corruptSSTable, of: table) }
         if !lost.isEmpty || table.rangeState.owned != nil {
             try await shard.backups.keepRecoverable(
                 table.sstables.filter { $0.generation == generation }, of: table, for: .corrupt)
@@ -245,12 +245,13 @@ struct TableHealer {
         try await checkForCorruption(in: generation)
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
-        guard let damaged = shard.maintenance.corruption.described(generation, of: table) else {
+        guard let corruptSSTable = shard.maintenance.corruption.described(generation, of: table) else {
             // Self-healing rewrites the SSTables that it holds, if necessary.
             if !table.compaction.held.contains(generation) { try await rewrite(generation, without: lost) }
             return nil
         }
-        var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await recover(damaged))
+        var found = ScrubOutcome.Finding(
+            file: corruptSSTable, fate: lost.isEmpty ? .nothingLost : try await recover(corruptSSTable))
         switch found.fate {
         case .healed, .pending, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break

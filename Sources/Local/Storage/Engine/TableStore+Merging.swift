@@ -33,18 +33,18 @@ extension TableStore {
     /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
     var compactionRequests: [CompactionRequest] {
         if let known = compaction.cachedRequests { return known }
-        var wishes: [CompactionRequest] = []
+        var requests: [CompactionRequest] = []
         let free: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
         func wish(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
-            wishes.append(
+            requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
         if compaction.strategy.common.isEnabled {
             let expired: [LiveSSTable] = expiredFiles(among: free)
             // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
-                wishes.append(
+                requests.append(
                     CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
             }
             for file in free where file.table.toleratedCorruption != nil { wish(.rewrite, [file]) }
@@ -54,13 +54,13 @@ extension TableStore {
             for plan in compaction.strategy.plans(rest.map { candidate($0) }, compactionContext) {
                 wish(.merge, rest.filter { plan.generations.contains($0.generation) })
             }
-            if wishes.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { wish(kind, files) }
+            if requests.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { wish(kind, files) }
         }
-        if wishes.isEmpty, rangeState.owned != nil {
+        if requests.isEmpty, rangeState.owned != nil {
             for file in free where rangeState.cleanupCandidates.contains(file.generation) { wish(.clean, [file]) }
         }
-        compaction.cachedRequests = wishes
-        return wishes
+        compaction.cachedRequests = requests
+        return requests
     }
 
     /// Returns the work that deduplicates indexed texts, once streams and other compactions have finished. Time-window
@@ -130,10 +130,10 @@ extension TableStore {
     /// The pending compactions.
     var backlog: CompactionBacklog {
         var backlog = CompactionBacklog()
-        for wish in compactionRequests where wish.kind != .clean && wish.kind != .findCopies {
+        for request in compactionRequests where request.kind != .clean && request.kind != .findCopies {
             backlog.compactionCount += 1
-            backlog.fileCount += wish.generations.count
-            backlog.byteCount += wish.byteCount
+            backlog.fileCount += request.generations.count
+            backlog.byteCount += request.byteCount
         }
         return backlog
     }
@@ -142,7 +142,7 @@ extension TableStore {
     var pendingCompactionDepth: Int {
         guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
         var unmerged: Set<UInt64> = compaction.claimed
-        for wish in compactionRequests where wish.kind == .merge { unmerged.formUnion(wish.generations) }
+        for request in compactionRequests where request.kind == .merge { unmerged.formUnion(request.generations) }
         return OverlapSet.depth(sstables.filter { unmerged.contains($0.generation) }.map(\.entry.tokens))
     }
 

@@ -29,8 +29,8 @@ extension TableStore {
     ) throws(StorageError) -> SingleRowResult {
         try key.withUnsafeBytes { (key) throws(StorageError) in
             try clustering.withUnsafeBytes { (clustering) throws(StorageError) in
-                let wanted = RowReadTarget(token: token, key: key, clustering: clustering, columns: columns)
-                return try read(wanted, &scratch)
+                let target = RowReadTarget(token: token, key: key, clustering: clustering, columns: columns)
+                return try read(target, &scratch)
             }
         }
     }
@@ -44,17 +44,17 @@ extension TableStore {
         }
     }
 
-    private func read(_ wanted: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) -> SingleRowResult {
+    private func read(_ target: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) -> SingleRowResult {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
         guard frozen.count <= 1, rangeState.sstablesRejectingReads.isEmpty else { return .needsCursor }
         counters.readCount &+= 1
-        if let sampler = shard.sampler { sampler.recordRead(id, wanted.key) }
+        if let sampler = shard.sampler { sampler.recordRead(id, target.key) }
         let weight: UInt64 = TableMeters.weight(of: counters.readCount)
         do throws(StorageError) {
-            if weight == 0 { return try find(wanted, shard, &scratch) }
-            return try measure(wanted, weight, shard, &scratch)
+            if weight == 0 { return try find(target, shard, &scratch) }
+            return try measure(target, weight, shard, &scratch)
         } catch {
             // Fall back to the general read path, which can query another replica.
             guard case .damaged = error else { throw error }
@@ -65,10 +65,10 @@ extension TableStore {
     /// Performs a sampled read, which represents `weight` reads in the statistics.
     @inline(never)
     private func measure(
-        _ wanted: RowReadTarget, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
+        _ target: RowReadTarget, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
         let start: UInt64 = shard.host.time.monotonicNanoseconds
-        let answer: SingleRowResult = try find(wanted, shard, &scratch)
+        let answer: SingleRowResult = try find(target, shard, &scratch)
         var rowCount: UInt64 = 0
         switch answer {
         case .needsCursor: return answer
@@ -83,25 +83,25 @@ extension TableStore {
     }
 
     private func find(
-        _ wanted: RowReadTarget, _ shard: ShardStore, _ scratch: inout ByteWriter
+        _ target: RowReadTarget, _ shard: ShardStore, _ scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
         var found = RowVersions()
-        if let memtable { try found.add(memtable, wanted, &scratch) }
-        if let older = frozen.first { try found.add(older.memtable, wanted, &shard.rows.frozen) }
+        if let memtable { try found.add(memtable, target, &scratch) }
+        if let older = frozen.first { try found.add(older.memtable, target, &shard.rows.frozen) }
         var fileCount = 0
         var isNews: Bool = found.hasData
         for place in 0..<sstables.count {
             // Test newly found data first: unlike the filters it is in the CPU cache, and it may end the search.
-            if isNews, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) { break }
+            if isNews, try found.decides(target, against: sstables[place].maximumTimestamp, in: self) { break }
             isNews = false
             let sstable: SSTable = sstables[place].table
-            guard sstable.mightContain(wanted.token, shard.cache) else { continue }
-            if found.hasData, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) {
+            guard sstable.mightContain(target.token, shard.cache) else { continue }
+            if found.hasData, try found.decides(target, against: sstables[place].maximumTimestamp, in: self) {
                 break
             }
             isNews = true
             if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
-            guard try lookUp(into: sstable, wanted, shard, fileCount, &found) else { return needsCursor() }
+            guard try lookUp(into: sstable, target, shard, fileCount, &found) else { return needsCursor() }
             fileCount += 1
         }
         shard.lastFileCount = fileCount
@@ -124,16 +124,16 @@ extension TableStore {
 
     /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
     private func lookUp(
-        into table: SSTable, _ wanted: RowReadTarget, _ shard: ShardStore, _ place: Int, _ found: inout RowVersions
+        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ place: Int, _ found: inout RowVersions
     ) throws(StorageError) -> Bool {
         let outcome: RowLookup.Outcome
-        if let clustering = wanted.clustering {
+        if let clustering = target.clustering {
             outcome = try table.find(
-                token: wanted.token, key: wanted.key, clustering: clustering, cache: shard.cache,
+                token: target.token, key: target.key, clustering: clustering, cache: shard.cache,
                 into: &shard.rows.lookups[place])
         } else {
             outcome = try table.findHeader(
-                token: wanted.token, key: wanted.key, cache: shard.cache, into: &shard.rows.lookups[place])
+                token: target.token, key: target.key, cache: shard.cache, into: &shard.rows.lookups[place])
         }
         switch outcome {
         case .blocked: return false
@@ -143,7 +143,7 @@ extension TableStore {
         case .present: break
         }
         found.shadow = found.shadow.merged(with: shard.rows.lookups[place].partitionDeletion)
-        if wanted.clustering == nil {
+        if target.clustering == nil {
             found.add(shard.rows.lookups[place].staticRow)
         } else {
             found.shadow = found.shadow.merged(with: shard.rows.lookups[place].rangeDeletion)
@@ -183,10 +183,10 @@ private struct RowVersions {
         count += 1
     }
 
-    mutating func add(_ memtable: Memtable, _ wanted: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) {
-        guard let partition = memtable.find(wanted.token, wanted.key) else { return }
+    mutating func add(_ memtable: Memtable, _ target: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) {
+        guard let partition = memtable.find(target.token, target.key) else { return }
         position = max(position, partition.lastPosition)
-        if let clustering = wanted.clustering {
+        if let clustering = target.clustering {
             shadow = shadow.merged(with: memtable.shadow(of: partition, clustering))
             if let row = try memtable.row(in: partition, clustering, scratch: &scratch) { add(row) }
         } else {
@@ -196,11 +196,11 @@ private struct RowVersions {
     }
 
     /// Whether SSTables with nothing newer than `timestamp` cannot change the result.
-    func decides(_ wanted: RowReadTarget, against timestamp: Int64, in table: TableStore) throws(StorageError) -> Bool {
+    func decides(_ target: RowReadTarget, against timestamp: Int64, in table: TableStore) throws(StorageError) -> Bool {
         if shadow.timestamp > timestamp { return true }
-        guard wanted.clustering != nil, count == 1, table.canStopEarly(wanted.columns) else { return false }
+        guard target.clustering != nil, count == 1, table.canStopEarly(target.columns) else { return false }
         do throws(DecodingError) {
-            return try table.isNewer(rows[0], wanted.columns, than: timestamp)
+            return try table.isNewer(rows[0], target.columns, than: timestamp)
         } catch {
             throw .decoding(error)
         }

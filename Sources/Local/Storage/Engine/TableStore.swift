@@ -189,13 +189,13 @@ public final class TableStore: @unchecked Sendable {
         if let memtable { sources.append(memtable.makeCursor(command)) }
         for memtable in frozen { sources.append(memtable.memtable.makeCursor(command)) }
         sources += lostSources(command)
-        let wanted: [LiveSSTable] = sstables.filter { $0.canHold(command, shard.cache) }
-        guard wanted.count > 1, let columns = earlyStopColumns(command) else {
-            for sstable in wanted { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
+        let candidates: [LiveSSTable] = sstables.filter { $0.canHold(command, shard.cache) }
+        guard candidates.count > 1, let columns = earlyStopColumns(command) else {
+            for sstable in candidates { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
             return ReadCursor(sources: sources, isReversed: command.isReversed, meter: meter, dead: dead)
         }
         let cache: BlockCache = shard.cache
-        let stages: [StagedSources.Stage] = wanted.map { sstable in
+        let stages: [StagedSources.Stage] = candidates.map { sstable in
             StagedSources.Stage(maximumTimestamp: sstable.maximumTimestamp) {
                 sstable.table.makeCursor(command, cache: cache)
             }

@@ -9,16 +9,16 @@ package struct StaleLeaves: Sendable, Hashable {
 
     package var isEmpty: Bool { words.isEmpty }
 
-    package func contains(_ place: Int) -> Bool {
-        let word: Int = place >> 6
-        return word < words.count && words[word] >> UInt64(place & 63) & 1 == 1
+    package func contains(_ leafIndex: Int) -> Bool {
+        let word: Int = leafIndex >> 6
+        return word < words.count && words[word] >> UInt64(leafIndex & 63) & 1 == 1
     }
 
-    /// - Parameter place: less than `HashTree.leafLimit`.
-    package mutating func insert(_ place: Int) {
-        let word: Int = place >> 6
+    /// - Parameter leafIndex: less than `HashTree.leafLimit`.
+    package mutating func insert(_ leafIndex: Int) {
+        let word: Int = leafIndex >> 6
         while words.count <= word { words.append(0) }
-        words[word] |= 1 << UInt64(place & 63)
+        words[word] |= 1 << UInt64(leafIndex & 63)
     }
 
     // MARK: Encoding

@@ -12,7 +12,7 @@ extension IndexFileWriter {
         let isNormal: Bool = index.target.similarity == .cosine
         var sorter = VectorSorter(lists, form)
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexBuildPacer(self, file)
+        var pacer = IndexBuildPacer(self, file)
         var numbers: [Float] = []
         while true {
             let step: ReadCursor.Step = try cursor.step()
@@ -25,8 +25,8 @@ extension IndexFileWriter {
                 VectorMath.append(value, isNormal: isNormal, to: &numbers)
                 sorter.add(numbers, at: index.target.rowKey(of: cursor))
             }
-            guard turn.shouldYield() else { continue }
-            try await turn.throttleAndYield()
+            guard pacer.shouldYield() else { continue }
+            try await pacer.throttleAndYield()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
             runs.append(try await write(&sorter, hasCentres: false, as: runName(runs.count)))
         }
@@ -48,7 +48,7 @@ extension IndexFileWriter {
         var dimension = 0
         var seenCount = 0
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexBuildPacer(self, file)
+        var pacer = IndexBuildPacer(self, file)
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
@@ -61,7 +61,7 @@ extension IndexFileWriter {
                 }
                 seenCount += 1
             }
-            if turn.shouldYield() { try await turn.throttleAndYield() }
+            if pacer.shouldYield() { try await pacer.throttleAndYield() }
         }
         if sample.isEmpty {
             return (VectorLists(dimension: dimension, centres: Array(repeating: 0, count: dimension)), .exact)

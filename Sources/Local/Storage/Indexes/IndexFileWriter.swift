@@ -47,19 +47,19 @@ struct IndexFileWriter {
         var sorter = IndexRunSet()
         var work: TermWorkBudget = TermWorkBudget()
         let cursor: ReadCursor = makeCursor(file)
-        var turn = IndexBuildPacer(self, file)
+        var pacer = IndexBuildPacer(self, file)
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
             if step == .blocked { try await cursor.load() }
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
             if !terms.isEmpty {
-                let place: [UInt8] = index.target.rowKey(of: cursor)
-                for term in terms { sorter.add(term, place) }
+                let rowKey: [UInt8] = index.target.rowKey(of: cursor)
+                for term in terms { sorter.add(term, rowKey) }
             }
             if work.shouldYield(cursor, at: step) { await Task.yield() }
-            guard turn.shouldYield() else { continue }
-            try await turn.throttleAndYield()
+            guard pacer.shouldYield() else { continue }
+            try await pacer.throttleAndYield()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
             runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
             sorter = IndexRunSet()

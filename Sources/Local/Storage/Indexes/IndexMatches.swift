@@ -12,28 +12,28 @@ struct IndexMatches {
         self.limit = limit
     }
 
-    mutating func add(_ place: [UInt8]) {
-        if let end, !ByteOrder.precedes(place, end) { return }
-        rowKeys.append(place)
+    mutating func add(_ rowKey: [UInt8]) {
+        if let end, !ByteOrder.precedes(rowKey, end) { return }
+        rowKeys.append(rowKey)
         if rowKeys.count > 4 * limit + 1_000 { sort() }
     }
 
     /// Adds a row key if it is within `slice`, and returns whether it is.
-    mutating func add(_ place: [UInt8], from slice: ClusteringSlice) -> Bool {
-        guard !ByteOrder.precedes(place, slice.start), ByteOrder.precedes(place, slice.end) else { return false }
-        add(place)
+    mutating func add(_ rowKey: [UInt8], from slice: ClusteringSlice) -> Bool {
+        guard !ByteOrder.precedes(rowKey, slice.start), ByteOrder.precedes(rowKey, slice.end) else { return false }
+        add(rowKey)
         return true
     }
 
     private mutating func sort() {
         rowKeys.sort { ByteOrder.precedes($0, $1) }
         var kept: [[UInt8]] = []
-        for place in rowKeys where kept.last != place {
+        for rowKey in rowKeys where kept.last != rowKey {
             if kept.count == limit {
-                end = place
+                end = rowKey
                 break
             }
-            kept.append(place)
+            kept.append(rowKey)
         }
         rowKeys = kept
     }
@@ -41,7 +41,7 @@ struct IndexMatches {
     mutating func answer() throws(DecodingError) -> IndexResponse {
         sort()
         var found: [IndexedRowKey] = []
-        for place in rowKeys { found.append(try IndexedRowKey(place.span.bytes)) }
+        for rowKey in rowKeys { found.append(try IndexedRowKey(rowKey.span.bytes)) }
         return .places(found, isComplete: end == nil)
     }
 }

@@ -198,14 +198,14 @@ struct IndexEntryBatch: ~Copyable {
 
     /// Hot: once per index for each row written.
     ///
-    /// - Parameter place: an encoded `IndexedRowKey`.
-    mutating func add(_ term: UnsafeRawBufferPointer, _ place: UnsafeRawBufferPointer) {
-        require(place.count >= 9, "a place has a token")
+    /// - Parameter rowKey: an encoded `IndexedRowKey`.
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) {
+        require(rowKey.count >= 9, "a place has a token")
         entries.append(
             IndexRun.Entry(
                 prefix: TreeKey.prefix(term),
-                ordinal: UInt64(bigEndian: place.loadUnaligned(fromByteOffset: 1, as: UInt64.self)), term,
-                UnsafeRawBufferPointer(rebasing: place[9...]), to: &records))
+                ordinal: UInt64(bigEndian: rowKey.loadUnaligned(fromByteOffset: 1, as: UInt64.self)), term,
+                UnsafeRawBufferPointer(rebasing: rowKey[9...]), to: &records))
     }
 
     consuming func sorted() -> IndexRun {

@@ -46,13 +46,15 @@ struct IndexRunMerge {
     private mutating func sink(_ start: Int) {
         var index: Int = start
         while true {
-            var least: Int = index
+            var smallestIndex: Int = index
             let child: Int = 2 * index + 1
-            if child < heads.count, heads[child].item.compare(heads[least].item) < 0 { least = child }
-            if child + 1 < heads.count, heads[child + 1].item.compare(heads[least].item) < 0 { least = child + 1 }
-            if least == index { return }
-            heads.swapAt(index, least)
-            index = least
+            if child < heads.count, heads[child].item.compare(heads[smallestIndex].item) < 0 { smallestIndex = child }
+            if child + 1 < heads.count, heads[child + 1].item.compare(heads[smallestIndex].item) < 0 {
+                smallestIndex = child + 1
+            }
+            if smallestIndex == index { return }
+            heads.swapAt(index, smallestIndex)
+            index = smallestIndex
         }
     }
 }

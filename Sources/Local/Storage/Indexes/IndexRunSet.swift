@@ -21,13 +21,13 @@ struct IndexRunSet: ~Copyable {
 
     /// Hot: once per index for each row written.
     @inline(__always)
-    mutating func add(_ term: UnsafeRawBufferPointer, _ place: UnsafeRawBufferPointer) {
-        batch.add(term, place)
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) {
+        batch.add(term, rowKey)
         if batch.count >= IndexRunSet.batchCount || batch.isLong { sort() }
     }
 
-    mutating func add(_ term: [UInt8], _ place: [UInt8]) {
-        term.withUnsafeBytes { term in place.withUnsafeBytes { add(term, $0) } }
+    mutating func add(_ term: [UInt8], _ rowKey: [UInt8]) {
+        term.withUnsafeBytes { term in rowKey.withUnsafeBytes { add(term, $0) } }
     }
 
     /// Returns a snapshot of all entries added so far.
@@ -40,15 +40,17 @@ struct IndexRunSet: ~Copyable {
     }
 
     /// Whether the run at this index is worth merging with its predecessor.
-    private func shouldMerge(_ place: Int) -> Bool {
-        guard runs[place - 1].byteCount + runs[place].byteCount < IndexEntryBatch.recordsByteLimit else { return false }
-        let (before, count): (Int, Int) = (runs[place - 1].count, runs[place].count)
+    private func shouldMerge(_ rowKey: Int) -> Bool {
+        guard runs[rowKey - 1].byteCount + runs[rowKey].byteCount < IndexEntryBatch.recordsByteLimit else {
+            return false
+        }
+        let (before, count): (Int, Int) = (runs[rowKey - 1].count, runs[rowKey].count)
         return before < 2 * count && before + count <= IndexRunSet.mergedCount
     }
 
-    private mutating func merge(_ place: Int) {
-        runs[place - 1] = IndexRun.merged(runs[place - 1], runs[place])
-        runs.remove(at: place)
+    private mutating func merge(_ rowKey: Int) {
+        runs[rowKey - 1] = IndexRun.merged(runs[rowKey - 1], runs[rowKey])
+        runs.remove(at: rowKey)
         runsByteCount = runs.reduce(0) { $0 + $1.byteCount }
     }
 

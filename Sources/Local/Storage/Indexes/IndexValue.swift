@@ -27,10 +27,11 @@ enum IndexValue {
 }
 
 extension SSTableWriter {
-    func addValue(_ value: [UInt8], at place: [UInt8]) throws(StorageError) {
+    func addValue(_ value: [UInt8], at rowKey: [UInt8]) throws(StorageError) {
         let row: [UInt8] = IndexValue.row(value)
-        try place.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
-            try row.span.bytes.withUnsafeBytes { (row) throws(StorageError) in try addRow(clustering: place, row: row) }
+        try rowKey.span.bytes.withUnsafeBytes { (rowKey) throws(StorageError) in
+            try row.span.bytes.withUnsafeBytes { (row) throws(StorageError) in try addRow(clustering: rowKey, row: row)
+            }
         }
     }
 }

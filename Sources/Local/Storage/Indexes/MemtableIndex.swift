@@ -48,29 +48,29 @@ final class MemtableIndex: @unchecked Sendable {
     }
 
     /// Indexes a mutation. Entries for deleted data remain, because queries check every matching row.
-    func add(_ mutation: RawSpan, _ place: inout ByteWriter) throws(DecodingError) {
+    func add(_ mutation: RawSpan, _ rowKey: inout ByteWriter) throws(DecodingError) {
         var reader = try MutationReader(mutation)
         let (token, key): (Token, RawSpan) = (reader.token, reader.key)
         if target.namesPartitions {
             let none: [UInt8] = []
-            MemtableIndex.write(token, key, none.span.bytes, to: &place)
-            if !target.hasTermEntries { return try addValue(of: reader.staticRow, place) }
-            return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: place)
+            MemtableIndex.write(token, key, none.span.bytes, to: &rowKey)
+            if !target.hasTermEntries { return try addValue(of: reader.staticRow, rowKey) }
+            return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: rowKey)
         }
         while let row = try reader.nextRow() {
-            MemtableIndex.write(token, key, row.clustering, to: &place)
+            MemtableIndex.write(token, key, row.clustering, to: &rowKey)
             if !target.hasTermEntries {
-                try addValue(of: row.body, place)
+                try addValue(of: row.body, rowKey)
             } else {
-                add(try target.rowTerms(clustering: row.clustering, row: row.body), at: place)
+                add(try target.rowTerms(clustering: row.clustering, row: row.body), at: rowKey)
             }
         }
     }
 
-    private static func write(_ token: Token, _ key: RawSpan, _ clustering: RawSpan, to place: inout ByteWriter) {
-        place.removeAll()
+    private static func write(_ token: Token, _ key: RawSpan, _ clustering: RawSpan, to rowKey: inout ByteWriter) {
+        rowKey.removeAll()
         key.withUnsafeBytes { key in
-            clustering.withUnsafeBytes { IndexedRowKey.write(token, key, $0, to: &place) }
+            clustering.withUnsafeBytes { IndexedRowKey.write(token, key, $0, to: &rowKey) }
         }
     }
 
@@ -78,32 +78,32 @@ final class MemtableIndex: @unchecked Sendable {
     ///
     /// Hot: once per row written.
     @inline(__always)
-    func add(_ value: RawSpan, at place: borrowing ByteWriter) {
+    func add(_ value: RawSpan, at rowKey: borrowing ByteWriter) {
         term.removeAll()
         guard target.writeTerm(of: value, to: &term) else { return }
         let count: Int = min(term.count, IndexTerm.byteLimit + 1)
-        place.withUnsafeBytes { place in
-            term.withUnsafeBytes { termRuns.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), place) }
+        rowKey.withUnsafeBytes { rowKey in
+            term.withUnsafeBytes { termRuns.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), rowKey) }
         }
     }
 
-    private func add(_ terms: [[UInt8]], at place: borrowing ByteWriter) {
+    private func add(_ terms: [[UInt8]], at rowKey: borrowing ByteWriter) {
         for term in terms {
-            place.withUnsafeBytes { place in term.withUnsafeBytes { termRuns.add($0, place) } }
+            rowKey.withUnsafeBytes { rowKey in term.withUnsafeBytes { termRuns.add($0, rowKey) } }
         }
     }
 
-    func add(_ terms: [[UInt8]], at place: [UInt8]) {
-        for term in terms { termRuns.add(term, place) }
+    func add(_ terms: [[UInt8]], at rowKey: [UInt8]) {
+        for term in terms { termRuns.add(term, rowKey) }
     }
 
-    private func addValue(of row: RawSpan, _ place: borrowing ByteWriter) throws(DecodingError) {
+    private func addValue(of row: RawSpan, _ rowKey: borrowing ByteWriter) throws(DecodingError) {
         guard let range = try target.value(in: row) else { return }
         row.extracting(range).withUnsafeBytes { (value: UnsafeRawBufferPointer) in
             guard let texts else {
-                return vectors.add(value, isNormal: target.similarity == .cosine, at: place.array())
+                return vectors.add(value, isNormal: target.similarity == .cosine, at: rowKey.array())
             }
-            place.withUnsafeBytes { texts.add(value, at: $0) }
+            rowKey.withUnsafeBytes { texts.add(value, at: $0) }
         }
     }
 }
@@ -143,20 +143,20 @@ struct MemtableIndexes {
     var byteCount: Int { all.reduce(0) { $0 &+ $1.byteCount } }
 
     /// Indexes a mutation of any shape.
-    func add(_ mutation: RawSpan, _ place: inout ByteWriter) throws(DecodingError) {
-        for index in all { try index.add(mutation, &place) }
+    func add(_ mutation: RawSpan, _ rowKey: inout ByteWriter) throws(DecodingError) {
+        for index in all { try index.add(mutation, &rowKey) }
     }
 
     /// Indexes a single-row mutation.
     ///
     /// Hot: once per row written. The row is decoded once, regardless of the number of indexes.
     func add(
-        _ row: SingleRowMutation, _ mutation: UnsafeRawBufferPointer, _ place: inout ByteWriter
+        _ row: SingleRowMutation, _ mutation: UnsafeRawBufferPointer, _ rowKey: inout ByteWriter
     ) throws(DecodingError) {
-        for index in others { try index.add(unsafe RawSpan(_unsafeBytes: mutation), &place) }
+        for index in others { try index.add(unsafe RawSpan(_unsafeBytes: mutation), &rowKey) }
         guard !plain.isEmpty else { return }
-        place.removeAll()
-        IndexedRowKey.write(row.token, row.key, row.clustering, to: &place)
+        rowKey.removeAll()
+        IndexedRowKey.write(row.token, row.key, row.clustering, to: &rowKey)
         let body: RawSpan = unsafe RawSpan(_unsafeBytes: row.body)
         var reader = try RowReader(body)
         var next = 0
@@ -164,7 +164,7 @@ struct MemtableIndexes {
             while next < plain.count, plain[next].column <= cell.column {
                 if plain[next].column == cell.column, !cell.isTombstone {
                     let end: Int = cell.valueOffset + cell.valueByteCount
-                    plain[next].index.add(body.extracting(cell.valueOffset..<end), at: place)
+                    plain[next].index.add(body.extracting(cell.valueOffset..<end), at: rowKey)
                 }
                 next += 1
             }

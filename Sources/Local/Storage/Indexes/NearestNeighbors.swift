@@ -37,11 +37,11 @@ struct NearestNeighbors {
 
     /// Returns whether the row key is within the slice and among the nearest so far.
     @discardableResult
-    mutating func add(_ distance: Float, _ place: UnsafeRawBufferPointer) -> Bool {
-        guard accepts(distance), slice.start.withUnsafeBytes({ ByteOrder.compare($0, place) }) <= 0,
-            slice.end.withUnsafeBytes({ ByteOrder.compare(place, $0) }) < 0
+    mutating func add(_ distance: Float, _ rowKey: UnsafeRawBufferPointer) -> Bool {
+        guard accepts(distance), slice.start.withUnsafeBytes({ ByteOrder.compare($0, rowKey) }) <= 0,
+            slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) }) < 0
         else { return false }
-        let number: Int = rowKeys.add(place)
+        let number: Int = rowKeys.add(rowKey)
         if number == distances.count {
             distances.append(distance)
             isKept.append(false)
@@ -70,8 +70,8 @@ struct NearestNeighbors {
         var found: [NeighborCandidate] = []
         do throws(DecodingError) {
             for number in kept {
-                let place: [UInt8] = rowKeys[number]
-                found.append((distances[number], try IndexedRowKey(place.span.bytes)))
+                let rowKey: [UInt8] = rowKeys[number]
+                found.append((distances[number], try IndexedRowKey(rowKey.span.bytes)))
             }
         } catch { throw .decoding(error) }
         return found

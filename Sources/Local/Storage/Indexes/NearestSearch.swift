@@ -114,10 +114,10 @@ struct NearestSearch {
 
     /// Returns the `count` nearest row keys, in ring order.
     private func answer(_ nearest: [NeighborCandidate], _ count: Int, isCut: Bool) -> IndexResponse {
-        let places: [(bytes: [UInt8], place: IndexedRowKey)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
+        let rowKeys: [(bytes: [UInt8], place: IndexedRowKey)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
         let isComplete: Bool = !isCut && nearest.count <= count
         return .places(
-            places.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.place),
+            rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.place),
             isComplete: isComplete, horizon: isComplete ? .infinity : horizon(at: nearest.prefix(count).last?.distance))
     }
 
@@ -137,11 +137,11 @@ struct NearestSearch {
     }
 
     /// Returns the distance to the row's current vector, or nil if it has none.
-    private func currentDistance(of place: IndexedRowKey) async throws(StorageError) -> Float? {
+    private func currentDistance(of rowKey: IndexedRowKey) async throws(StorageError) -> Float? {
         let cursor: ReadCursor = table.unmeteredCursor(
             ReadCommand(
-                partitions: .one(token: place.token, key: place.key),
-                slices: [place.clustering.isEmpty ? .everything : .row(place.clustering)],
+                partitions: .one(token: rowKey.token, key: rowKey.key),
+                slices: [rowKey.clustering.isEmpty ? .everything : .row(rowKey.clustering)],
                 columns: index.target.column.map { [$0] }))
         var numbers: [Float] = []
         while true {
@@ -283,8 +283,8 @@ struct NearestSearch {
         if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false
         var next = 0
-        group.visitRowKeys(nearer.map(\.index)) { _, place in
-            if found.add(nearer[next].distance, place) { isNearer = true }
+        group.visitRowKeys(nearer.map(\.index)) { _, rowKey in
+            if found.add(nearer[next].distance, rowKey) { isNearer = true }
             next += 1
         }
         return isNearer

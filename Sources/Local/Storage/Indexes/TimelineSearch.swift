@@ -34,8 +34,8 @@ private struct TimelineSearch {
             case .blocked: try await cursor.load()
             case .partition: if cursor.token.value > page.through { return }
             case .row:
-                let place: IndexedRowKey = try IndexedRowKey(unsafe RawSpan(_unsafeBytes: cursor.clustering))
-                if add(place, at: cursor.token.value) { found += 1 }
+                let rowKey: IndexedRowKey = try IndexedRowKey(unsafe RawSpan(_unsafeBytes: cursor.clustering))
+                if add(rowKey, at: cursor.token.value) { found += 1 }
                 scanned += 1
                 if found > limit || scanned >= TimelineSearch.scanLimit { end(at: cursor.token.value) }
                 if scanned % TimelineSearch.stepsPerYield == 0 { await Task.yield() }
@@ -69,9 +69,9 @@ private struct TimelineSearch {
             case .partition: break
             case .row:
                 let time: Int64 = try RowReader(unsafe RawSpan(_unsafeBytes: cursor.row)).baseTimestamp
-                let place: IndexedRowKey = IndexedRowKey(
+                let rowKey: IndexedRowKey = IndexedRowKey(
                     token: cursor.token, key: [UInt8](cursor.key), clustering: [UInt8](cursor.clustering))
-                _ = add(place, at: time)
+                _ = add(rowKey, at: time)
             }
             if step % TimelineSearch.stepsPerYield == 0 { await Task.yield() }
         }
@@ -86,9 +86,9 @@ private struct TimelineSearch {
 
     private mutating func end(at time: Int64) { page.through = min(page.through, time) }
 
-    private mutating func add(_ place: IndexedRowKey, at time: Int64) -> Bool {
-        guard time >= start, time <= page.through, tokens.contains(place.token) else { return false }
-        page.entries.append((time, place))
+    private mutating func add(_ rowKey: IndexedRowKey, at time: Int64) -> Bool {
+        guard time >= start, time <= page.through, tokens.contains(rowKey.token) else { return false }
+        page.entries.append((time, rowKey))
         if page.entries.count > 2 * limit + 1_000 { trim() }
         return true
     }
@@ -105,21 +105,21 @@ extension TableStore {
     {
         while true {
             guard let index = indexes.first else { throw StorageError.closed }
-            let wanted: [LiveSSTable] = sstables.filter {
+            let candidates: [LiveSSTable] = sstables.filter {
                 $0.maximumTimestamp >= times.lowerBound || $0.table.toleratedCorruption != nil
             }
             // Capture all sources before the first suspension, because flushes and compactions move rows between them.
             let all: ReadCommand = ReadCommand(partitions: .all)
             let runs: [IndexRun] = memtables.reversed().flatMap { $0.index(index.id)?.runs ?? [] }
             var rows: [any SourceCursor] = memtables.filter { $0.index(index.id) == nil }.map { $0.makeCursor(all) }
-            for file in wanted where index.files[file.generation] == nil {
+            for file in candidates where index.files[file.generation] == nil {
                 rows.append(file.table.makeCursor(all, cache: shard.cache))
             }
             var search: TimelineSearch = TimelineSearch(
                 start: times.lowerBound, tokens: tokens, limit: max(1, limit),
                 page: TimelinePage(through: times.upperBound))
             do {
-                try await search.search(files: wanted.compactMap { index.files[$0.generation] }, shard.cache)
+                try await search.search(files: candidates.compactMap { index.files[$0.generation] }, shard.cache)
             } catch let error as StorageError {
                 try discardFile(of: index, after: error)
                 continue

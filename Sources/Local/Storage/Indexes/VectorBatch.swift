@@ -45,7 +45,7 @@ struct VectorBatch {
     }
 
     /// - Parameter isNormal: whether to normalize the vector.
-    mutating func add(_ value: UnsafeRawBufferPointer, isNormal: Bool, at place: [UInt8]) {
+    mutating func add(_ value: UnsafeRawBufferPointer, isNormal: Bool, at rowKey: [UInt8]) {
         if dimension == 0 { dimension = value.count / 4 }
         guard value.count == dimension * 4, dimension > 0 else { return }
         if chunks.last.map({ $0.numbers.count + dimension > VectorBatch.chunkNumberCount }) ?? true {
@@ -53,8 +53,8 @@ struct VectorBatch {
         }
         let last: Int = chunks.count - 1
         VectorMath.append(value, isNormal: isNormal, to: &chunks[last].numbers)
-        chunks[last].places.append(place)
+        chunks[last].places.append(rowKey)
         // The value counts twice to allow for spare capacity and a cluster.
-        byteCount += 2 * value.count + place.count + 64
+        byteCount += 2 * value.count + rowKey.count + 64
     }
 }

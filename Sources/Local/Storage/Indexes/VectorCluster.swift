@@ -30,7 +30,7 @@ struct VectorCluster: Sendable {
     /// Skips invalid vectors, which no search returns.
     private static func visit(
         _ chunks: ArraySlice<VectorBatch.Chunk>, _ dimension: Int, _ similarity: VectorSimilarity, every stride: Int,
-        _ take: ([Float], [UInt8]) -> Void
+        _ consumer: ([Float], [UInt8]) -> Void
     ) async {
         var number: Int = 0
         for chunk in chunks {
@@ -40,7 +40,7 @@ struct VectorCluster: Sendable {
                 guard number % stride == 0 else { continue }
                 let vector: [Float] = Array(chunk.numbers[(index * dimension)..<((index + 1) * dimension)])
                 let squaredLength: Float = unsafe VectorMath.dotProduct(vector, vector, dimension)
-                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { take(vector, place) }
+                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { consumer(vector, place) }
             }
         }
     }

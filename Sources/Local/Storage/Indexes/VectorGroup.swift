@@ -144,11 +144,11 @@ struct VectorGroupWriter {
     var isFull: Bool { numbers.count >= VectorGroupWriter.byteLimit || count == Int(UInt16.max) }
 
     /// Adds a vector. `centre` is the centroid of its list.
-    mutating func add(_ vector: [Float], at place: [UInt8], from centre: [Float]) {
+    mutating func add(_ vector: [Float], at rowKey: [UInt8], from centre: [Float]) {
         count += 1
-        let size = UInt32(truncatingIfNeeded: place.count)
+        let size = UInt32(truncatingIfNeeded: rowKey.count)
         withUnsafeBytes(of: size.bigEndian) { places.append(contentsOf: $0) }
-        places += place
+        places += rowKey
         guard form == .quantized else {
             for number in vector { append(number, to: \.numbers) }
             return

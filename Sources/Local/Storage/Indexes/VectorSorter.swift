@@ -15,12 +15,12 @@ struct VectorSorter {
         self.full = Array(repeating: [], count: lists.count)
     }
 
-    mutating func add(_ vector: [Float], at place: [UInt8]) {
+    mutating func add(_ vector: [Float], at rowKey: [UInt8]) {
         let list: Int = vector.withUnsafeBufferPointer { numbers in
             numbers.baseAddress.map { unsafe lists.list(of: $0) } ?? 0
         }
         let before: Int = open[list].byteCount
-        open[list].add(vector, at: place, from: lists.centroid(list))
+        open[list].add(vector, at: rowKey, from: lists.centroid(list))
         byteCount += open[list].byteCount - before
         if open[list].isFull { close(list) }
     }

@@ -41,7 +41,7 @@ package struct ManifestFile: Sendable {
     /// - Parameter hear: called with the primary's error if it was restored from the copy.
     /// - Throws: `.damaged` if the file is corrupt and there is no intact copy.
     package func read(_ hear: (StorageError) -> Void = { _ in }) async throws(StorageError) -> [UInt8]? {
-        var damage: StorageError?
+        var corruption: StorageError?
         do throws(StorageError) {
             let body: [UInt8]? = try await read(path)
             guard hasCopy else { return body }
@@ -51,16 +51,16 @@ package struct ManifestFile: Sendable {
             }
         } catch {
             guard hasCopy, case .damaged = error else { throw error }
-            damage = error
+            corruption = error
         }
         let body: [UInt8]?
-        do throws(StorageError) { body = try await read(copyPath) } catch { throw damage ?? error }
+        do throws(StorageError) { body = try await read(copyPath) } catch { throw corruption ?? error }
         guard let body else {
-            if let damage { throw damage }
+            if let corruption { throw corruption }
             return nil
         }
         try await write(body)
-        hear(damage ?? .damaged(file: path, offset: 0, reason: "it is missing"))
+        hear(corruption ?? .damaged(file: path, offset: 0, reason: "it is missing"))
         return body
     }
 

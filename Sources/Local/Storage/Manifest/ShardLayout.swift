@@ -72,9 +72,9 @@ package struct ShardLayout: Equatable, Sendable {
         var result: [Inherited] = inherited
         for manifest in manifests {
             for table in manifest.tables where table.flushed > .start {
-                let place: Int? = result.firstIndex { $0.shard == manifest.shard && $0.table == table.id }
-                if let place {
-                    result[place].flushed = max(result[place].flushed, table.flushed)
+                let index: Int? = result.firstIndex { $0.shard == manifest.shard && $0.table == table.id }
+                if let index {
+                    result[index].flushed = max(result[index].flushed, table.flushed)
                 } else {
                     result.append(Inherited(shard: manifest.shard, table: table.id, flushed: table.flushed))
                 }

@@ -61,11 +61,11 @@ struct Arena: ~Copyable {
     ///
     /// - Returns: the block and its size, which is a size class and at least `byteCount`.
     mutating func allocateReplaceable(_ byteCount: Int) -> (block: UnsafeMutableRawPointer, byteCount: Int) {
-        let place: Int = SizeClass.holding(byteCount)
-        guard place < SizeClass.count else { return (allocate(byteCount), (byteCount &+ 7) & ~7) }
-        let size: Int = SizeClass.byteCount(place)
-        if let lists = freeLists, let block = unsafe lists[place] {
-            unsafe lists[place] = block.load(as: UnsafeMutableRawPointer?.self)
+        let sizeClass: Int = SizeClass.holding(byteCount)
+        guard sizeClass < SizeClass.count else { return (allocate(byteCount), (byteCount &+ 7) & ~7) }
+        let size: Int = SizeClass.byteCount(sizeClass)
+        if let lists = freeLists, let block = unsafe lists[sizeClass] {
+            unsafe lists[sizeClass] = block.load(as: UnsafeMutableRawPointer?.self)
             usedByteCount &+= size
             return (block, size)
         }
@@ -74,12 +74,12 @@ struct Arena: ~Copyable {
 
     /// Releases a block that is no longer referenced.
     mutating func release(_ block: UnsafeMutableRawPointer, byteCount: Int) {
-        let place: Int = min(SizeClass.filled(by: byteCount), SizeClass.count &- 1)
+        let sizeClass: Int = min(SizeClass.filled(by: byteCount), SizeClass.count &- 1)
         usedByteCount &-= byteCount
-        guard place > 0 else { return }
+        guard sizeClass > 0 else { return }
         let lists: UnsafeMutablePointer<UnsafeMutableRawPointer?> = ensureFreeLists()
-        unsafe block.storeBytes(of: lists[place], as: UnsafeMutableRawPointer?.self)
-        unsafe lists[place] = block
+        unsafe block.storeBytes(of: lists[sizeClass], as: UnsafeMutableRawPointer?.self)
+        unsafe lists[sizeClass] = block
     }
 
     private mutating func ensureFreeLists() -> UnsafeMutablePointer<UnsafeMutableRawPointer?> {
@@ -113,9 +113,9 @@ struct Arena: ~Copyable {
 enum SizeClass {
     static let count: Int = 104
 
-    static func byteCount(_ place: Int) -> Int {
-        if place <= 64 { return place &* 16 }
-        let step: Int = place &- 64
+    static func byteCount(_ sizeClass: Int) -> Int {
+        if sizeClass <= 64 { return sizeClass &* 16 }
+        let step: Int = sizeClass &- 64
         return (4 &+ step & 3) << (8 &+ step >> 2)
     }
 
@@ -129,7 +129,7 @@ enum SizeClass {
     /// The smallest class whose blocks are at least `byteCount` bytes.
     static func holding(_ byteCount: Int) -> Int {
         if byteCount <= 1_024 { return max(1, (byteCount &+ 15) >> 4) }
-        let place: Int = filled(by: byteCount)
-        return SizeClass.byteCount(place) < byteCount ? place &+ 1 : place
+        let sizeClass: Int = filled(by: byteCount)
+        return SizeClass.byteCount(sizeClass) < byteCount ? sizeClass &+ 1 : sizeClass
     }
 }

@@ -105,17 +105,17 @@ struct ArenaTree {
     ) {
         let isAppending: Bool = leaf.next == nil && path.index == leaf.count
         let isPrepending: Bool = leaf.previous == nil && path.index == 0
-        let point: Int = ArenaTree.splitPoint(leaf.count, isAppending, isPrepending)
+        let splitIndex: Int = ArenaTree.splitPoint(leaf.count, isAppending, isPrepending)
         let right = TreeNode.make(level: 0, capacity: ArenaTree.fanOut, arena: &arena)
-        leaf.moveEntries(from: point, to: right)
+        leaf.moveEntries(from: splitIndex, to: right)
         right.next = leaf.next
         right.previous = leaf.address
         if let after = leaf.next { TreeNode(after).previous = right.address }
         leaf.next = right.address
-        if path.index <= point {
+        if path.index <= splitIndex {
             leaf.insert(prefix: prefix, item: item, at: path.index)
         } else {
-            right.insert(prefix: prefix, item: item, at: path.index &- point)
+            right.insert(prefix: prefix, item: item, at: path.index &- splitIndex)
         }
         insertChild(right, above: path, isAppending: isAppending, isPrepending: isPrepending, &arena)
     }
@@ -130,20 +130,20 @@ struct ArenaTree {
             depth &-= 1
             guard let address = path.nodes[depth] else { break }
             let node = TreeNode(address)
-            let place: Int = path.indices[depth] &+ 1
+            let insertionIndex: Int = path.indices[depth] &+ 1
             let prefix: UInt64 = unsafe child.prefixes[0]
             let item: UnsafeMutableRawPointer = unsafe child.items[0]
             if node.count < node.capacity {
-                node.insert(prefix: prefix, item: item, child: child.address, at: place)
+                node.insert(prefix: prefix, item: item, child: child.address, at: insertionIndex)
                 return
             }
-            let point: Int = ArenaTree.splitPoint(node.count, isAppending, isPrepending)
+            let splitIndex: Int = ArenaTree.splitPoint(node.count, isAppending, isPrepending)
             let right = TreeNode.make(level: node.level, capacity: ArenaTree.fanOut, arena: &arena)
-            node.moveEntries(from: point, to: right)
-            if place <= point {
-                node.insert(prefix: prefix, item: item, child: child.address, at: place)
+            node.moveEntries(from: splitIndex, to: right)
+            if insertionIndex <= splitIndex {
+                node.insert(prefix: prefix, item: item, child: child.address, at: insertionIndex)
             } else {
-                right.insert(prefix: prefix, item: item, child: child.address, at: place &- point)
+                right.insert(prefix: prefix, item: item, child: child.address, at: insertionIndex &- splitIndex)
             }
             child = right
         }
@@ -153,10 +153,10 @@ struct ArenaTree {
     private mutating func addRoot(above right: TreeNode, _ arena: inout Arena) {
         let left = TreeNode(root)
         require(left.level + 1 < TreePath.maximumDepth, "a tree has fewer levels than a path can hold")
-        let top = TreeNode.make(level: left.level + 1, capacity: ArenaTree.fanOut, arena: &arena)
-        unsafe top.insert(prefix: left.prefixes[0], item: left.items[0], child: left.address, at: 0)
-        unsafe top.insert(prefix: right.prefixes[0], item: right.items[0], child: right.address, at: 1)
-        root = top.address
+        let newRoot = TreeNode.make(level: left.level + 1, capacity: ArenaTree.fanOut, arena: &arena)
+        unsafe newRoot.insert(prefix: left.prefixes[0], item: left.items[0], child: left.address, at: 0)
+        unsafe newRoot.insert(prefix: right.prefixes[0], item: right.items[0], child: right.address, at: 1)
+        root = newRoot.address
     }
 
     /// A full node splits in the middle, or near the end at which keys are being added, so that nodes stay full.

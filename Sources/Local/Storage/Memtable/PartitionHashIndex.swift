@@ -49,8 +49,8 @@ struct PartitionHashIndex {
     @inline(__always)
     func candidate(_ ordinal: UInt64) -> MemtablePartition? {
         guard let bucket = bucket(ordinal) else { return nil }
-        for place in 0..<PartitionHashIndex.bucketSize where unsafe bucket[place].ordinal == ordinal {
-            return unsafe bucket[place].partition.map { MemtablePartition($0) }
+        for slotIndex in 0..<PartitionHashIndex.bucketSize where unsafe bucket[slotIndex].ordinal == ordinal {
+            return unsafe bucket[slotIndex].partition.map { MemtablePartition($0) }
         }
         return nil
     }

@@ -103,17 +103,17 @@ struct TreeNode {
     @inline(__always)
     func lowerBound(_ key: TreeKey, from first: Int, keyOffset: Int) -> (index: Int, isEqual: Bool) {
         let prefixes: UnsafeMutablePointer<UInt64> = self.prefixes
-        let wanted: UInt64 = key.prefix
+        let targetPrefix: UInt64 = key.prefix
         var low: Int = first
         if capacity == ArenaTree.fanOut {
             if first == 0 { unsafe martlet_prefetch(prefixes + ArenaTree.fanOut) }
-            low = max(first, TreeNode.countBelow(wanted, prefixes))
+            low = max(first, TreeNode.countBelow(targetPrefix, prefixes))
             // Keys under the first child, and even entry 1, may be less than entry 0. Treat entry 0 as less than
             // everything.
-            if unsafe first > 0 && prefixes[0] >= wanted && prefixes[7] >= wanted {
-                low = max(first, TreeNode.countBelow(wanted, prefixes) &+ 1)
+            if unsafe first > 0 && prefixes[0] >= targetPrefix && prefixes[7] >= targetPrefix {
+                low = max(first, TreeNode.countBelow(targetPrefix, prefixes) &+ 1)
             }
-            if unsafe low >= count || prefixes[low] != wanted { return (low, false) }
+            if unsafe low >= count || prefixes[low] != targetPrefix { return (low, false) }
         }
         return search(key, from: low, keyOffset: keyOffset)
     }
@@ -121,14 +121,14 @@ struct TreeNode {
     /// Like `lowerBound`, but compares full keys.
     @inline(never)
     private func search(_ key: TreeKey, from first: Int, keyOffset: Int) -> (index: Int, isEqual: Bool) {
-        let wanted: UInt64 = key.prefix
+        let targetPrefix: UInt64 = key.prefix
         var (low, high): (Int, Int) = (first, count)
         // Tokens rarely collide, so the first entry with the prefix is almost always the match.
         var middle: Int = low
         while low < high {
             let prefix: UInt64 = unsafe prefixes[middle]
-            var order: Int = prefix < wanted ? -1 : 1
-            if prefix == wanted {
+            var order: Int = prefix < targetPrefix ? -1 : 1
+            if prefix == targetPrefix {
                 // A partition's first row directly follows its key.
                 unsafe martlet_prefetch(items[middle] + 64)
                 order = ByteOrder.compare(itemKey(middle, keyOffset), key.bytes)
@@ -140,24 +140,24 @@ struct TreeNode {
         return (low, false)
     }
 
-    /// Counts the prefixes of a full-sized node that are less than `wanted`.
+    /// Counts the prefixes of a full-sized node that are less than `targetPrefix`.
     ///
     /// Hot: the prefixes span four cache lines that are usually not cached. Unlike those of a binary search, the first
     /// three loads depend neither on each other nor on the node header.
     @inline(__always)
-    static func countBelow(_ wanted: UInt64, _ prefixes: UnsafeMutablePointer<UInt64>) -> Int {
-        var below: Int = unsafe prefixes[7] < wanted ? 8 : 0
-        below &+= unsafe prefixes[15] < wanted ? 8 : 0
-        below &+= unsafe prefixes[23] < wanted ? 8 : 0
+    static func countBelow(_ targetPrefix: UInt64, _ prefixes: UnsafeMutablePointer<UInt64>) -> Int {
+        var below: Int = unsafe prefixes[7] < targetPrefix ? 8 : 0
+        below &+= unsafe prefixes[15] < targetPrefix ? 8 : 0
+        below &+= unsafe prefixes[23] < targetPrefix ? 8 : 0
         let block: UnsafeMutablePointer<UInt64> = unsafe prefixes + below
-        below &+= unsafe block[0] < wanted ? 1 : 0
-        below &+= unsafe block[1] < wanted ? 1 : 0
-        below &+= unsafe block[2] < wanted ? 1 : 0
-        below &+= unsafe block[3] < wanted ? 1 : 0
-        below &+= unsafe block[4] < wanted ? 1 : 0
-        below &+= unsafe block[5] < wanted ? 1 : 0
-        below &+= unsafe block[6] < wanted ? 1 : 0
-        below &+= unsafe block[7] < wanted ? 1 : 0
+        below &+= unsafe block[0] < targetPrefix ? 1 : 0
+        below &+= unsafe block[1] < targetPrefix ? 1 : 0
+        below &+= unsafe block[2] < targetPrefix ? 1 : 0
+        below &+= unsafe block[3] < targetPrefix ? 1 : 0
+        below &+= unsafe block[4] < targetPrefix ? 1 : 0
+        below &+= unsafe block[5] < targetPrefix ? 1 : 0
+        below &+= unsafe block[6] < targetPrefix ? 1 : 0
+        below &+= unsafe block[7] < targetPrefix ? 1 : 0
         return below
     }
 

@@ -353,20 +353,24 @@ public final class ReadCursor {
         reportedDeadCount &+= 1
         if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { meter?.suspectDead(token, key, clustering) }
         guard
-            let passage = deadPartition?.skippableRows(
+            let skippedRows = deadPartition?.skippableRows(
                 from: clustering, isReversed: isReversed, now: now, comparison: comparison)
         else {
             waitsForTombstoneScan = reportedDeadCount % ReadCursor.deadRowsPerWait == 0 && meter != nil
             return nil
         }
-        skippedPosition = max(skippedPosition, passage.position)
-        skippedBound = passage.bound
+        skippedPosition = max(skippedPosition, skippedRows.position)
+        skippedBound = skippedRows.bound
         for index in active.all where sources[index].row == .reached && isSkipped(cursors[index]) {
             let cursor: any SourceCursor = cursors[index]
-            if isReversed { cursor.skipRows(from: passage.bound) } else { cursor.skipRows(before: passage.bound) }
+            if isReversed {
+                cursor.skipRows(from: skippedRows.bound)
+            } else {
+                cursor.skipRows(before: skippedRows.bound)
+            }
             sources[index].row = .needsAdvance
         }
-        return passage
+        return skippedRows
     }
 
     /// After this many reported dead rows, the cursor refreshes `deadPartition` and requests a background scan here.

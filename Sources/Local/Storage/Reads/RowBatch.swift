@@ -129,10 +129,12 @@ public final class RowBatch {
     @inline(__always)
     func copyKey(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard clustering.count <= RowBatch.keyCapacity &- keyByteCount else { return nil }
-        let place: UnsafeMutableRawPointer = unsafe keys + keyByteCount
-        if let start = clustering.baseAddress { unsafe place.copyMemory(from: start, byteCount: clustering.count) }
+        let destination: UnsafeMutableRawPointer = unsafe keys + keyByteCount
+        if let start = clustering.baseAddress {
+            unsafe destination.copyMemory(from: start, byteCount: clustering.count)
+        }
         keyByteCount &+= clustering.count
-        return UnsafeRawBufferPointer(start: place, count: clustering.count)
+        return UnsafeRawBufferPointer(start: destination, count: clustering.count)
     }
 }
 

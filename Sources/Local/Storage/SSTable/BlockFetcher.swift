@@ -95,8 +95,8 @@ struct BlockFetcher {
         let count: Int = min(max(location.storedByteCount, readAhead), table.byteCount - location.offset)
         let bytes: [UInt8] = try await read(count, at: location)
         guard bytes.count >= location.storedByteCount else {
-            let damage = BlockCorruption(offset: location.offset, reason: "the file ends inside a block")
-            let error: StorageError = table.reportCorruption(damage)
+            let corruption = BlockCorruption(offset: location.offset, reason: "the file ends inside a block")
+            let error: StorageError = table.reportCorruption(corruption)
             failedBlock = (location.offset, error)
             throw error
         }
@@ -115,9 +115,10 @@ struct BlockFetcher {
             guard error.isUnreadable else { throw StorageError(error) }
             if count > location.storedByteCount { return try await read(location.storedByteCount, at: location) }
             let reason = "the disk cannot read a block (\(error))"
-            let damage: StorageError = table.reportCorruption(BlockCorruption(offset: location.offset, reason: reason))
-            failedBlock = (location.offset, damage)
-            throw damage
+            let corruption: StorageError = table.reportCorruption(
+                BlockCorruption(offset: location.offset, reason: reason))
+            failedBlock = (location.offset, corruption)
+            throw corruption
         }
     }
 

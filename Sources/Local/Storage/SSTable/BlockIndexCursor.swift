@@ -69,13 +69,13 @@ struct BlockIndexCursor {
     ) throws(StorageError) -> Movement {
         var level: Int = path.count - 1
         while level >= 0 {
-            if let place = neighbour(path[level]) {
+            if let position = neighbour(path[level]) {
                 if level == Int(tree.height) - 1 {
-                    path[level].place = place
-                    return .moved(BlockLocation(place.body))
+                    path[level].place = position
+                    return .moved(BlockLocation(position.body))
                 }
                 return try descend(
-                    Array(path[..<level]) + [Step(block: path[level].block, place: place)], &fetcher, side)
+                    Array(path[..<level]) + [Step(block: path[level].block, place: position)], &fetcher, side)
             }
             level -= 1
         }
@@ -96,8 +96,8 @@ struct BlockIndexCursor {
                 guard let next = try fetcher.indexBlock(location, depth: steps.count - 1) else { return .blocked }
                 block = next
             }
-            guard let place = choose(block) else { return .end }
-            steps.append(Step(block: block, place: place))
+            guard let position = choose(block) else { return .end }
+            steps.append(Step(block: block, place: position))
         }
         interruptedPath = nil
         path = steps

@@ -106,18 +106,18 @@ extension SSTable {
         if let only = tree.only {
             location = only
         } else {
-            guard let place = tree.root.floor(ordinal, key, clustering) ?? tree.root.firstPosition else {
+            guard let position = tree.root.floor(ordinal, key, clustering) ?? tree.root.firstPosition else {
                 throw .damaged(file: path, offset: byteCount, reason: "an index is empty")
             }
-            location = BlockLocation(place.body)
+            location = BlockLocation(position.body)
         }
         var level: UInt8 = tree.height
         while level > 1 {
             guard let index = try block(location, cache) else { return nil }
-            guard let place = index.floor(ordinal, key, clustering) ?? index.firstPosition else {
+            guard let position = index.floor(ordinal, key, clustering) ?? index.firstPosition else {
                 throw .damaged(file: path, offset: location.offset, reason: "an index block is empty")
             }
-            location = BlockLocation(place.body)
+            location = BlockLocation(position.body)
             level &-= 1
         }
         return try block(location, cache)

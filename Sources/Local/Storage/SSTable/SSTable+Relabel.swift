@@ -15,8 +15,8 @@ extension SSTable {
         } catch let error as DiskError {
             failure = StorageError(error)
         } catch {
-            let damage: BlockCorruption? = error as? BlockCorruption
-            failure = .damaged(file: path, offset: damage?.offset ?? 0, reason: damage?.reason ?? "\(error)")
+            let corruption: BlockCorruption? = error as? BlockCorruption
+            failure = .damaged(file: path, offset: corruption?.offset ?? 0, reason: corruption?.reason ?? "\(error)")
         }
         await file.close()
         if let failure { throw failure }

@@ -214,7 +214,7 @@ struct SalvageScan {
             holes = []
         } else if !holes.isEmpty {
             // The deciding evidence may be in a hole. Losing rows is better than reading tombstones as rows.
-            for place in guesses { blocks[place].contents = .unknown }
+            for index in guesses { blocks[index].contents = .unknown }
             holes = (holes + guesses.map { blocks[$0].location }).sorted { $0.offset < $1.offset }
         }
         let rows: [FoundBlock] = blocks.filter { $0.contents == .rows }
@@ -239,10 +239,10 @@ struct SalvageScan {
     private mutating func classifyUndecided() -> [Int] {
         let deleted: Set<UInt64> = Set(deletedOrdinals)
         var guesses: [Int] = []
-        for (place, ordinals) in undecided {
+        for (index, ordinals) in undecided {
             let areDeletions: Bool = ordinals.allSatisfy { deleted.contains($0) }
-            blocks[place].contents = areDeletions ? .deletions : .rows
-            if areDeletions { foundOrdinals += ordinals } else { guesses.append(place) }
+            blocks[index].contents = areDeletions ? .deletions : .rows
+            if areDeletions { foundOrdinals += ordinals } else { guesses.append(index) }
         }
         undecided = []
         return guesses

@@ -172,8 +172,8 @@ public final class SSTable: Sendable {
     }
 
     /// Returns the error for corruption that a read found, and notifies the observer.
-    func reportCorruption(_ damage: BlockCorruption) -> StorageError {
-        let error: StorageError = .damaged(file: path, offset: damage.offset, reason: damage.reason)
+    func reportCorruption(_ corruption: BlockCorruption) -> StorageError {
+        let error: StorageError = .damaged(file: path, offset: corruption.offset, reason: corruption.reason)
         let hear: (@Sendable (StorageError) -> Void)? = corruptionObserver.take()
         hear?(error)
         return error

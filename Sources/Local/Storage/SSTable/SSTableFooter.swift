@@ -55,28 +55,28 @@ struct SSTableFooter: Equatable {
     ///   - tail: the last bytes of the file, at least `largestByteCount` unless the file is shorter.
     ///   - end: the file size.
     init(_ tail: [UInt8], endingAt end: Int) throws(BlockCorruption) {
-        func damage(_ reason: String) -> BlockCorruption {
+        func corruption(_ reason: String) -> BlockCorruption {
             BlockCorruption(offset: max(0, end - SSTableFooter.largestByteCount), reason: reason)
         }
-        let least: Int = SSTableFooter.byteCount(.first)
-        guard tail.count >= least else { throw damage("the file is too short for a footer") }
+        let minimumByteCount: Int = SSTableFooter.byteCount(.first)
+        guard tail.count >= minimumByteCount else { throw corruption("the file is too short for a footer") }
         let last: [UInt8] = tail.suffix(16)
         let number: UInt32 = last[0..<4].reduce(0) { $0 << 8 | UInt32($1) }
         let magic: UInt64 = last[8..<16].reduce(0) { $0 << 8 | UInt64($1) }
-        guard magic == SSTableFooter.magic else { throw damage("the file does not end like an SSTable") }
+        guard magic == SSTableFooter.magic else { throw corruption("the file does not end like an SSTable") }
         // A newer format's checksum is at the same position, but cannot be verified because the footer's start is
         // unknown.
         guard let form = SSTableFormat(rawValue: number) else {
-            throw damage("its version is \(number), and this release reads up to \(SSTableFormat.newest.rawValue)")
+            throw corruption("its version is \(number), and this release reads up to \(SSTableFormat.newest.rawValue)")
         }
         let byteCount: Int = SSTableFooter.byteCount(form)
-        guard tail.count >= byteCount else { throw damage("the file is too short for a footer") }
+        guard tail.count >= byteCount else { throw corruption("the file is too short for a footer") }
         let bytes: [UInt8] = tail.suffix(byteCount)
         let sum: UInt32 = bytes.withUnsafeBytes { all in
             BlockEnvelope.checksum(of: UnsafeRawBufferPointer(rebasing: all[..<(all.count - 12)]), at: end - byteCount)
         }
         guard last[4..<8].reduce(0, { $0 << 8 | UInt32($1) }) == sum else {
-            throw damage("the checksum of the footer does not match")
+            throw corruption("the checksum of the footer does not match")
         }
         let heights: ClosedRange<UInt8> = 1...(form == .first ? 2 : BlockIndexCursor.heightLimit)
         do throws(DecodingError) {
@@ -95,7 +95,7 @@ struct SSTableFooter: Equatable {
             self.dataRoot = dataRoot
             self.statistics = statistics
         } catch {
-            throw damage("the footer is invalid")
+            throw corruption("the footer is invalid")
         }
     }
 

@@ -68,9 +68,9 @@ struct SegmentRows: ~Copyable {
         let room: UnsafeMutableRawBufferPointer = batch.freeKeySpace
         guard let start = room.baseAddress else { return }
         let (first, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (unsafe batch.storage + batch.count, batch.now)
-        let most: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, room.count / Key.scalarCount)
+        let maximumRowCount: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, room.count / Key.scalarCount)
         var (count, place): (Int, UnsafeMutableRawPointer) = (0, start)
-        while count < most {
+        while count < maximumRowCount {
             let row = BlockRow(at: pointer)
             let byteCount: Int = row.shared &+ row.suffix.count
             guard byteCount <= Key.scalarCount, RowBatch.admits(row.body, at: now) else { break }

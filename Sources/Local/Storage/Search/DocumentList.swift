@@ -12,9 +12,9 @@ struct DocumentList {
     var averageLength: Double { Double(tokenCount) / Double(max(1, count)) }
     var byteCount: Int { 4 * lengths.capacity + rowKeys.capacity + 8 * offsets.capacity }
 
-    mutating func append(_ place: UnsafeRawBufferPointer, length: Int) {
+    mutating func append(_ rowKey: UnsafeRawBufferPointer, length: Int) {
         lengths.append(UInt32(clamping: length))
-        rowKeys.append(contentsOf: place)
+        rowKeys.append(contentsOf: rowKey)
         offsets.append(rowKeys.count)
         tokenCount += self.length(of: count - 1)
     }
@@ -34,10 +34,10 @@ struct DocumentList {
 
     func isInside(_ document: Int, _ slice: ClusteringSlice) -> Bool {
         rowKeys.withUnsafeBytes { (all: UnsafeRawBufferPointer) -> Bool in
-            let place: UnsafeRawBufferPointer = UnsafeRawBufferPointer(
+            let rowKey: UnsafeRawBufferPointer = UnsafeRawBufferPointer(
                 rebasing: all[offsets[document]..<offsets[document + 1]])
-            return slice.start.withUnsafeBytes { ByteOrder.compare($0, place) <= 0 }
-                && slice.end.withUnsafeBytes { ByteOrder.compare(place, $0) < 0 }
+            return slice.start.withUnsafeBytes { ByteOrder.compare($0, rowKey) <= 0 }
+                && slice.end.withUnsafeBytes { ByteOrder.compare(rowKey, $0) < 0 }
         }
     }
 }

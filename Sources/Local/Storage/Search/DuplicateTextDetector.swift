@@ -48,7 +48,7 @@ struct DuplicateTextDetector {
             }
             sources.append(Source(file: file, segments: segments))
         }
-        var copies: DuplicateTextDetector = DuplicateTextDetector()
+        var detector: DuplicateTextDetector = DuplicateTextDetector()
         var grouped: Set<UInt64> = []
         for source in sources where !grouped.contains(source.file.generation) {
             if shard.isClosed { throw .closed }
@@ -56,11 +56,11 @@ struct DuplicateTextDetector {
                 !grouped.contains($0.file.generation) && mayShareWrites(source.file, $0.file)
             }
             guard let group = try await group(of: source, among: others) else { continue }
-            copies.groups.append(group)
+            detector.groups.append(group)
             grouped.formUnion(group)
         }
-        copies.examined = Set(sources.map(\.file.generation)).subtracting(grouped)
-        return copies
+        detector.examined = Set(sources.map(\.file.generation)).subtracting(grouped)
+        return detector
     }
 
     private static func suspects(among files: [LiveSSTable], _ index: TableIndex) -> [LiveSSTable] {
@@ -82,10 +82,10 @@ struct DuplicateTextDetector {
         var (documentCount, copyCount, next): (Int, Int, Int) = (source.documentCount, 0, stride / 2)
         for segment in source.segments where !others.isEmpty {
             while next < segment.summary.documentCount {
-                let place: IndexedRowKey = try await segment.decodedRowKey(of: next)
+                let rowKey: IndexedRowKey = try await segment.decodedRowKey(of: next)
                 next += stride
-                for other in others where source.file.entry.tokens.contains(place.token) {
-                    guard try await has(other, place) else { continue }
+                for other in others where source.file.entry.tokens.contains(rowKey.token) {
+                    guard try await has(other, rowKey) else { continue }
                     copyCount += stride
                     if group.insert(other.file.generation).inserted { documentCount += other.documentCount }
                 }
@@ -96,10 +96,10 @@ struct DuplicateTextDetector {
         return copyCount > 0 && Double(copyCount) >= minimumRatio * Double(documentCount) ? group : nil
     }
 
-    private static func has(_ source: Source, _ place: IndexedRowKey) async throws(StorageError) -> Bool {
-        guard source.file.entry.tokens.contains(place.token) else { return false }
-        let row: ClusteringSlice = ClusteringSlice(start: place.bytes, end: place.bytes + [0])
-        for segment in source.segments where segment.summary.tokens.contains(place.token) {
+    private static func has(_ source: Source, _ rowKey: IndexedRowKey) async throws(StorageError) -> Bool {
+        guard source.file.entry.tokens.contains(rowKey.token) else { return false }
+        let row: ClusteringSlice = ClusteringSlice(start: rowKey.bytes, end: rowKey.bytes + [0])
+        for segment in source.segments where segment.summary.tokens.contains(rowKey.token) {
             if try await !segment.documents(in: row).isEmpty { return true }
         }
         return false

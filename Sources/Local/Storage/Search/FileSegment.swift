@@ -84,7 +84,7 @@ final class FileSegment: TextSegment {
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ budget: inout TextSearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError) {
         // No term is empty or longer than this.
         let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
@@ -92,12 +92,12 @@ final class FileSegment: TextSegment {
             start: TextEntries.key(number, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(number, last))
         let cursor: ReadCursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
-        while !turn.isAborted {
+        while !budget.isAborted {
             switch try cursor.step() {
             case .end: return
             case .blocked: try await cursor.load()
             case .partition: break
-            case .row: await turn.countExpansion(take(try IndexValue.value(of: cursor.row, in: file)))
+            case .row: await budget.countExpansion(consumer(try IndexValue.value(of: cursor.row, in: file)))
             }
         }
     }
@@ -158,8 +158,8 @@ final class FileSegment: TextSegment {
         } catch { throw corruption }
     }
 
-    private func boundary(_ place: [UInt8]) async throws(StorageError) -> Boundary {
-        guard let bound = RowKeyBound(place), bound.ordinal <= summary.tokens.upperBound.ordinal else {
+    private func boundary(_ rowKey: [UInt8]) async throws(StorageError) -> Boundary {
+        guard let bound = RowKeyBound(rowKey), bound.ordinal <= summary.tokens.upperBound.ordinal else {
             return (summary.documentCount, summary.tokenCount)
         }
         if bound.ordinal < summary.tokens.lowerBound.ordinal { return (0, 0) }
@@ -172,7 +172,7 @@ final class FileSegment: TextSegment {
             let ordinal: UInt64 = table.bytes.littleEndian64(at: middle * TextEntries.chunkEntryByteCount)
             var isBefore: Bool = ordinal < bound.ordinal
             if ordinal == bound.ordinal {
-                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.documentsPerChunk).place, place)
+                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.documentsPerChunk).place, rowKey)
             }
             if isBefore { low = middle } else { high = middle - 1 }
         }
@@ -182,7 +182,7 @@ final class FileSegment: TextSegment {
         defer { withExtendedLifetime(chunk) {} }
         while found.document < min(summary.documentCount, (low + 1) * summary.documentsPerChunk) {
             let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: found.document, in: chunk.bytes)
-            guard place.withUnsafeBytes({ ByteOrder.compare(entry.place, $0) < 0 }) else { break }
+            guard rowKey.withUnsafeBytes({ ByteOrder.compare(entry.place, $0) < 0 }) else { break }
             found = (found.document + 1, found.tokenCount &+ entry.length)
         }
         return found

@@ -39,15 +39,15 @@ final class MemorySegment: TextSegment {
     }
 
     /// Hot: once per text that is written, flushed or compacted.
-    func add(_ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer) {
-        guard MemorySegment.add(text, at: place, analyzer, to: &content), newest != nil else { return }
-        let hash: UInt64 = Murmur3.hash(unsafe RawSpan(_unsafeBytes: place)).low
+    func add(_ text: UnsafeRawBufferPointer, at rowKey: UnsafeRawBufferPointer) {
+        guard MemorySegment.add(text, at: rowKey, analyzer, to: &content), newest != nil else { return }
+        let hash: UInt64 = Murmur3.hash(unsafe RawSpan(_unsafeBytes: rowKey)).low
         if let earlier = newest?.updateValue(documentCount - 1, forKey: hash) { overwritten.insert(earlier) }
     }
 
     /// Returns false for a text without terms, which is not added as a document.
     private static func add(
-        _ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer, _ analyzer: Analyzer,
+        _ text: UnsafeRawBufferPointer, at rowKey: UnsafeRawBufferPointer, _ analyzer: Analyzer,
         to content: inout Content
     ) -> Bool {
         let document: Int = content.documents.count
@@ -61,7 +61,7 @@ final class MemorySegment: TextSegment {
             content.listsByteCount &+= content.lists[term].add(document, content.documents)
             length &+= 1
         }
-        if length > 0 { content.documents.append(place, length: length) }
+        if length > 0 { content.documents.append(rowKey, length: length) }
         return length > 0
     }
 
@@ -92,14 +92,14 @@ final class MemorySegment: TextSegment {
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ budget: inout TextSearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
     ) async {
         for term in 0..<content.terms.count {
-            if turn.isAborted { return }
+            if budget.isAborted { return }
             if content.terms.withTerm(term, { $0.starts(with: prefix) }) {
-                await turn.countExpansion(content.lists[term].encoded(content.documents).withUnsafeBytes(take))
+                await budget.countExpansion(content.lists[term].encoded(content.documents).withUnsafeBytes(consumer))
             } else if term % 1_024 == 1_023 {
-                await turn.count(1_024)
+                await budget.count(1_024)
             }
         }
     }

@@ -108,9 +108,9 @@ struct PostingCursor {
             let damping: Double = BM25.damping(number(lengths, index), slope: slope)
             lastDamping = min(lastDamping, damping / Double(number(frequencies, index) &+ 1))
         }
-        var least: Double = lastDamping
-        for block in 0..<lastBlock { least = min(least, leastDamping(of: block)) }
-        highestScore = weight / (1 + least)
+        var minimumDamping: Double = lastDamping
+        for block in 0..<lastBlock { minimumDamping = min(minimumDamping, leastDamping(of: block)) }
+        highestScore = weight / (1 + minimumDamping)
         boundBlock()
     }
 
@@ -146,14 +146,16 @@ struct PostingCursor {
         document = unsafe Int(documents[index])
     }
 
-    /// After `seek`, skips documents up to `last` in the current block that score below `least`, and returns their
-    /// count.
+    /// After `seek`, skips documents up to `last` in the current block that score below `minimumDamping`, and returns
+    /// their count.
     @inline(__always)
-    mutating func skipScores(below least: Double, through last: Int) -> Int {
+    mutating func skipScores(below minimumDamping: Double, through last: Int) -> Int {
         let first: Int = index
         while document <= last, document < blockEnd {
             let frequency: Double = Double(number(frequencies, index) &+ 1)
-            if weight * frequency >= least * (frequency + BM25.damping(number(lengths, index), slope: slope)) { break }
+            if weight * frequency >= minimumDamping * (frequency + BM25.damping(number(lengths, index), slope: slope)) {
+                break
+            }
             index &+= 1
             document = unsafe Int(documents[index])
         }

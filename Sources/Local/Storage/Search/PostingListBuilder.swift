@@ -49,16 +49,16 @@ struct PostingListBuilder {
         PostingListBuilder.append(tail, from: firstFree, documents, to: &blocks)
         let average: Double = documents.averageLength
         let slope: Double = BM25.slope(averageLength: average)
-        var least: Double = .infinity
+        var minimumDamping: Double = .infinity
         for posting in tail {
             let damping: Double = BM25.damping(documents.length(of: Int(posting >> 32)), slope: slope)
-            least = min(least, damping / Double(posting & 0xFFFF_FFFF))
+            minimumDamping = min(minimumDamping, damping / Double(posting & 0xFFFF_FFFF))
         }
         firstFree = UInt32(tail[tail.count - 1] >> 32) + 1
         skips.appendLittleEndian(firstFree - 1)
         skips.appendLittleEndian(UInt32(blocks.count))
-        skips.appendLittleEndian(Float(least).bitPattern)
-        skips.appendLittleEndian(Float(least * average).bitPattern)
+        skips.appendLittleEndian(Float(minimumDamping).bitPattern)
+        skips.appendLittleEndian(Float(minimumDamping * average).bitPattern)
         tail.removeAll(keepingCapacity: true)
         return blocks.capacity + skips.capacity - before
     }

@@ -49,8 +49,8 @@ struct SegmentRanker {
 
     /// Runs until it is time to yield, and returns the number of steps.
     ///
-    /// - Parameter take: called with each document that reaches the threshold. It returns the new threshold.
-    mutating func run(_ take: (Int, Float) -> Float) -> Int {
+    /// - Parameter consumer: called with each document that reaches the threshold. It returns the new threshold.
+    mutating func run(_ consumer: (Int, Float) -> Float) -> Int {
         let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
         let stepLimit: Int = TextSearchBudget.stepLimit
         var stepCount: Int = 0
@@ -67,7 +67,11 @@ struct SegmentRanker {
                 bound += unsafe all[index].highestScoreInBlock
             }
             stepCount &+= 1 &+ all.count &- optionalCount
-            if bound < least { next = last &+ 1 } else { stepCount &+= score(through: last, least, bound, all, take) }
+            if bound < least {
+                next = last &+ 1
+            } else {
+                stepCount &+= score(through: last, least, bound, all, consumer)
+            }
         }
         return stepCount
     }
@@ -79,7 +83,7 @@ struct SegmentRanker {
     @inline(__always)
     private mutating func score(
         through last: Int, _ least: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
-        _ take: (Int, Float) -> Float
+        _ consumer: (Int, Float) -> Float
     ) -> Int {
         var stepCount: Int = 0
         while next <= last, stepCount < 4_096 {
@@ -100,7 +104,7 @@ struct SegmentRanker {
             var sum: Double = 0
             for index in termOrder where unsafe all[index].document == document { sum += unsafe all[index].score }
             guard Float(sum) >= threshold else { continue }
-            threshold = take(document, Float(sum))
+            threshold = consumer(document, Float(sum))
             return stepCount &+ all.count &+ 16
         }
         return stepCount

@@ -86,10 +86,10 @@ struct TextIndexSearch {
             if step == .end { return (texts, true) }
             if step == .blocked { try await cursor.load() }
             if let text = try index.target.value(of: cursor, at: step) {
-                let place: [UInt8] = index.target.rowKey(of: cursor)
-                texts.append(([UInt8](text), place))
+                let rowKey: [UInt8] = index.target.rowKey(of: cursor)
+                texts.append(([UInt8](text), rowKey))
                 byteCount += text.count
-                placeByteCount += place.count + 96
+                placeByteCount += rowKey.count + 96
             }
             stepCount += 1
             await budget.count(128)
@@ -99,10 +99,10 @@ struct TextIndexSearch {
 
     /// Returns false if the texts need too much memory or time.
     private mutating func fill(_ segment: MemorySegment, with texts: [UnindexedText]) async -> Bool {
-        for (text, place) in texts {
+        for (text, rowKey) in texts {
             guard segment.byteCount <= TextIndexSearch.unindexedMemoryLimit, !budget.isAborted else { return false }
-            text.withUnsafeBytes { text in place.withUnsafeBytes { segment.add(text, at: $0) } }
-            await budget.count(text.count + place.count)
+            text.withUnsafeBytes { text in rowKey.withUnsafeBytes { segment.add(text, at: $0) } }
+            await budget.count(text.count + rowKey.count)
         }
         return true
     }
@@ -133,7 +133,7 @@ struct TextIndexSearch {
         else { return }
         var document: Int = matcher.firstMatch(from: documents.lowerBound)
         while document < documents.upperBound, wantedCount > 0, !budget.isAborted {
-            if let place = try await segment.rowKey(of: document, in: slice) { found.add(place) }
+            if let rowKey = try await segment.rowKey(of: document, in: slice) { found.add(rowKey) }
             if segment.isOrdered { wantedCount -= 1 }
             document = matcher.firstMatch(from: document + 1)
             await budget.count(16)
@@ -197,7 +197,7 @@ struct TextIndexSearch {
             await budget.count(stepCount)
         }
         for (document, score) in documents.all.sorted(by: { $0.document < $1.document }) {
-            if let place = try await segment.rowKey(of: document, in: slice) { best.add(score, place) }
+            if let rowKey = try await segment.rowKey(of: document, in: slice) { best.add(score, rowKey) }
             await budget.count(64)
         }
     }
@@ -206,7 +206,7 @@ struct TextIndexSearch {
         let slice: ClusteringSlice = self.slice
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
-                if let place = segment.rowKey(of: document, in: slice) { best.add(score, place) }
+                if let rowKey = segment.rowKey(of: document, in: slice) { best.add(score, rowKey) }
                 return best.threshold
             }
             await budget.count(stepCount)
@@ -225,8 +225,8 @@ private struct BestRows {
         self.limit = limit
     }
 
-    mutating func add(_ score: Float, _ place: [UInt8]) {
-        all.append(RankedRowKey(score: score, place: place))
+    mutating func add(_ score: Float, _ rowKey: [UInt8]) {
+        all.append(RankedRowKey(score: score, place: rowKey))
         if all.count >= 2 * limit { trim() }
     }
 

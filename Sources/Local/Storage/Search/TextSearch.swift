@@ -73,10 +73,10 @@ public struct RankedRowKey: Hashable, Sendable {
     /// Returns the first `limit` distinct rows, by descending score and then in ring order.
     ///
     /// Applying it to the concatenated results of several sources gives their combined result.
-    package static func best(_ places: [RankedRowKey], limit: Int) -> [RankedRowKey] {
+    package static func best(_ rowKeys: [RankedRowKey], limit: Int) -> [RankedRowKey] {
         var seen: TermTable = TermTable()
         var best: [RankedRowKey] = []
-        for ranked in places.sorted(by: {
+        for ranked in rowKeys.sorted(by: {
             $0.score == $1.score ? ByteOrder.precedes($0.rowKey, $1.rowKey) : $0.score > $1.score
         }) {
             if best.count == limit { break }

@@ -17,9 +17,9 @@ protocol TextSegment: AnyObject {
     /// - Parameter term: encoded by `StoredTerm`.
     func postings(of term: [UInt8]) async throws(StorageError) -> RetainedBytes?
 
-    /// Calls `take` with the posting list of each term that starts with `prefix`, unless the search is aborted.
+    /// Calls `consumer` with the posting list of each term that starts with `prefix`, unless the search is aborted.
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ turn: inout TextSearchBudget, _ take: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ budget: inout TextSearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError)
 
     func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async throws(StorageError) -> TextStatistics

@@ -78,16 +78,16 @@ package final class PartitionSampler: @unchecked Sendable {
     }
 
     private func count(_ kind: Kind, _ partition: Partition, _ weight: Int) {
-        let place: Int = kind.rawValue
-        counts[place].byPartition[partition, default: 0] += weight
-        counts[place].total += weight
-        if counts[place].byPartition.count > capacity { evictLessFrequent(place) }
+        let kindIndex: Int = kind.rawValue
+        counts[kindIndex].byPartition[partition, default: 0] += weight
+        counts[kindIndex].total += weight
+        if counts[kindIndex].byPartition.count > capacity { evictLessFrequent(kindIndex) }
     }
 
-    private func evictLessFrequent(_ place: Int) {
-        let sorted: [Int] = counts[place].byPartition.values.sorted(by: >)
+    private func evictLessFrequent(_ kindIndex: Int) {
+        let sorted: [Int] = counts[kindIndex].byPartition.values.sorted(by: >)
         let limit: Int = sorted[capacity / 2]
-        counts[place].error += limit
-        counts[place].byPartition = counts[place].byPartition.filter { $0.value > limit }
+        counts[kindIndex].error += limit
+        counts[kindIndex].byPartition = counts[kindIndex].byPartition.filter { $0.value > limit }
     }
 }

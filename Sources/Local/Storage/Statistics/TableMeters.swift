@@ -54,8 +54,8 @@ final class ReadMeter {
 
     /// Reports that the read passed many dead rows, ending with this one, so nearby rows may be dead too.
     func suspectDead(_ token: Token, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
-        let place = DeadRows.ScanOrigin(token: token, key: [UInt8](key), clustering: [UInt8](clustering))
-        if table.dead.enqueueScan(place) { table.searchDeadRows() }
+        let scanOrigin = DeadRows.ScanOrigin(token: token, key: [UInt8](key), clustering: [UInt8](clustering))
+        if table.dead.enqueueScan(scanOrigin) { table.searchDeadRows() }
     }
 
     func abandon() {

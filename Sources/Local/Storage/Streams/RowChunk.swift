@@ -71,7 +71,9 @@ struct RowChunk {
     private static func readPartition(_ reader: inout ByteReader) throws(DecodingError) -> Partition {
         let token = Token(try reader.readInt64())
         let keyByteCount = Int(try reader.readUInt32())
-        guard keyByteCount <= keyByteCountLimit else { throw .invalid(offset: reader.offset, what: "a key is too long") }
+        guard keyByteCount <= keyByteCountLimit else {
+            throw .invalid(offset: reader.offset, what: "a key is too long")
+        }
         let key: [UInt8] = try reader.readArray(keyByteCount)
         guard Token(ofKey: key.span.bytes) == token else {
             throw .invalid(offset: reader.offset, what: "a key with another key's token")

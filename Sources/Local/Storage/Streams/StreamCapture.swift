@@ -102,11 +102,11 @@ struct ShardCapture: Sendable {
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
             if foreign.intersects(tokens) { avoided[file.table.path] = foreign }
-            if let damaged = table.rangeState.corruptSSTables[file.generation] {
+            if let corruptSSTable = table.rangeState.corruptSSTables[file.generation] {
                 // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would
                 // detect them.
                 rowSources.append(file.table)
-                if let lost = damaged.lost, !lost.isEmpty {
+                if let lost = corruptSSTable.lost, !lost.isEmpty {
                     avoided[file.table.path] = lost.union(foreign)
                     incompleteRanges = incompleteRanges.union(
                         TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))

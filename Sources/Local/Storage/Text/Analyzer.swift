@@ -18,18 +18,18 @@ package final class Analyzer: Sendable {
         self.byteLimit = chain.byteLimit
     }
 
-    /// Calls `take` with each token of a text, in position order. Text beyond `byteLimit` is ignored.
+    /// Calls `consumer` with each token of a text, in position order. Text beyond `byteLimit` is ignored.
     ///
     /// Hot: runs over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
-    package func forEachToken(in whole: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+    package func forEachToken(in whole: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
         let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: whole.prefix(byteLimit))
         let filters: Filters =
             pool.withLock { $0.popLast() }
             ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
         defer { pool.withLock { $0.append(filters) } }
-        func takeExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, take) }
+        func takeExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, consumer) }
         switch chain.expansion {
-        case nil: forEachWord(in: text, filters.first, take)
+        case nil: forEachWord(in: text, filters.first, consumer)
         case .grams(let sizes):
             forEachWord(in: text, filters.first) { (word: TextToken) in
                 sizes.forEachGram(of: word.term) { (range: Range<Int>, _: Int) in
@@ -46,27 +46,28 @@ package final class Analyzer: Sendable {
     }
 
     /// The tokenizer stays some words ahead of the filters, so that their cache entries are prefetched.
-    private func forEachWord(in text: UnsafeRawBufferPointer, _ filters: CachedFilters, _ take: (TextToken) -> Void) {
+    private func forEachWord(in text: UnsafeRawBufferPointer, _ filters: CachedFilters, _ consumer: (TextToken) -> Void)
+    {
         let lead: Int = 8
         withUnsafeTemporaryAllocation(of: TextToken.self, capacity: lead) { waiting in
             var count: Int = 0
             chain.tokenizer.forEachToken(in: text) { (word: TextToken) in
                 filters.prefetch(word.term)
-                if count >= lead { Analyzer.pass(unsafe waiting[count % lead], through: filters, take) }
+                if count >= lead { Analyzer.pass(unsafe waiting[count % lead], through: filters, consumer) }
                 unsafe waiting.initializeElement(at: count % lead, to: word)
                 count &+= 1
             }
             for index in max(0, count - lead)..<count {
-                Analyzer.pass(unsafe waiting[index % lead], through: filters, take)
+                Analyzer.pass(unsafe waiting[index % lead], through: filters, consumer)
             }
         }
     }
 
     @inline(__always)
-    private static func pass(_ token: TextToken, through filters: CachedFilters, _ take: (TextToken) -> Void) {
+    private static func pass(_ token: TextToken, through filters: CachedFilters, _ consumer: (TextToken) -> Void) {
         var token: TextToken = token
         token.term = filters.term(of: token.term)
-        if !token.term.isEmpty { take(token) }
+        if !token.term.isEmpty { consumer(token) }
     }
 }
 

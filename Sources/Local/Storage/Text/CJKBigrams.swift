@@ -2,8 +2,8 @@
 ///
 /// An isolated character becomes its own token. Each character has its own position, so phrases work across pairs.
 struct CJKBigrams {
-    private struct Character {
-        let point: Int32
+    private struct CJKCharacter {
+        let codePoint: Int32
         let position: Int
         let start: Int
         let end: Int
@@ -11,7 +11,7 @@ struct CJKBigrams {
     }
 
     private let keepsUnigrams: Bool
-    private var last: Character?
+    private var last: CJKCharacter?
     /// The end offset of the token whose final character is `last`. The run continues if the next token starts there.
     private var runEnd: Int = -1
     /// The positions that were added by splitting tokens.
@@ -21,28 +21,30 @@ struct CJKBigrams {
         self.keepsUnigrams = keepsUnigrams
     }
 
-    mutating func add(_ token: TextToken, _ take: (TextToken) -> Void) {
-        if token.start != runEnd { finish(take) }
+    mutating func add(_ token: TextToken, _ consumer: (TextToken) -> Void) {
+        if token.start != runEnd { finish(consumer) }
         let term: UnsafeRawBufferPointer = token.term
         // If a filter changed the term's length, its offsets do not map to the text, so use the whole token's.
         let isAligned: Bool = term.count == token.end - token.start
         var (offset, position): (Int, Int) = (0, token.position + addedCount)
         while offset < term.count {
-            var (point, end): (Int32, Int) = CodePoints.next(in: term, at: offset)
-            let isCJK: Bool = CJKBigrams.isCJK(point)
-            while !isCJK, end < term.count, case let more = CodePoints.next(in: term, at: end),
-                !CJKBigrams.isCJK(more.point)
+            var (codePoint, end): (Int32, Int) = CodePoints.next(in: term, at: offset)
+            let isCJK: Bool = CJKBigrams.isCJK(codePoint)
+            while !isCJK, end < term.count, case let following = CodePoints.next(in: term, at: end),
+                !CJKBigrams.isCJK(following.point)
             {
-                end = more.next
+                end = following.next
             }
-            let (first, after): (Int, Int) =
+            let (startOffset, endOffset): (Int, Int) =
                 isAligned ? (token.start + offset, token.start + end) : (token.start, token.end)
             if isCJK {
-                add(Character(point: point, position: position, start: first, end: after), take)
+                add(
+                    CJKCharacter(codePoint: codePoint, position: position, start: startOffset, end: endOffset), consumer
+                )
             } else {
-                finish(take)
+                finish(consumer)
                 let part: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: term[offset..<end])
-                take(TextToken(term: part, position: position, start: first, end: after))
+                consumer(TextToken(term: part, position: position, start: startOffset, end: endOffset))
             }
             (offset, position) = (end, position + 1)
         }
@@ -51,30 +53,31 @@ struct CJKBigrams {
     }
 
     /// Ends the current run.
-    mutating func finish(_ take: (TextToken) -> Void) {
-        if let last, !last.isPaired, !keepsUnigrams { emit(last, nil, take) }
+    mutating func finish(_ consumer: (TextToken) -> Void) {
+        if let last, !last.isPaired, !keepsUnigrams { emit(last, nil, consumer) }
         last = nil
     }
 
-    private mutating func add(_ character: Character, _ take: (TextToken) -> Void) {
-        var character: Character = character
+    private mutating func add(_ character: CJKCharacter, _ consumer: (TextToken) -> Void) {
+        var character: CJKCharacter = character
         if let last {
-            emit(last, character, take)
+            emit(last, character, consumer)
             character.isPaired = true
         }
-        if keepsUnigrams { emit(character, nil, take) }
+        if keepsUnigrams { emit(character, nil, consumer) }
         last = character
     }
 
-    private func emit(_ first: Character, _ second: Character?, _ take: (TextToken) -> Void) {
-        CodePoints.encode(second.map { [first.point, $0.point] } ?? [first.point]).withUnsafeBytes {
-            take(TextToken(term: $0, position: first.position, start: first.start, end: (second ?? first).end))
+    private func emit(_ first: CJKCharacter, _ second: CJKCharacter?, _ consumer: (TextToken) -> Void) {
+        CodePoints.encode(second.map { [first.codePoint, $0.codePoint] } ?? [first.codePoint]).withUnsafeBytes {
+            consumer(TextToken(term: $0, position: first.position, start: first.start, end: (second ?? first).end))
         }
     }
 
-    private static func isCJK(_ point: Int32) -> Bool {
-        guard point >= 0x1100 else { return false }
-        let isHangul: Bool = point <= 0x11FF || (0x3130...0x318F).contains(point) || (0xAC00...0xD7FF).contains(point)
-        return isHangul || WordBreak(point) == .ideograph || WordBreak(point) == .katakana
+    private static func isCJK(_ codePoint: Int32) -> Bool {
+        guard codePoint >= 0x1100 else { return false }
+        let isHangul: Bool =
+            codePoint <= 0x11FF || (0x3130...0x318F).contains(codePoint) || (0xAC00...0xD7FF).contains(codePoint)
+        return isHangul || WordBreak(codePoint) == .ideograph || WordBreak(codePoint) == .katakana
     }
 }

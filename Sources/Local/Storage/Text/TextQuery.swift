@@ -103,24 +103,24 @@ package final class TextQuery: Sendable {
         return (counts, length)
     }
 
-    /// Calls `take` with the byte range of each matching token, and the number of its term or prefix.
-    package func forEachOccurrence(in text: [UInt8], _ take: (Range<Int>, Int) -> Void) {
+    /// Calls `consumer` with the byte range of each matching token, and the number of its term or prefix.
+    package func forEachOccurrence(in text: [UInt8], _ consumer: (Range<Int>, Int) -> Void) {
         forEachToken(in: text) { (token: TextToken) in
-            if mode == .prefix { return forEachPrefix(of: token) { take(token.start..<token.end, $0) } }
-            if let term = table.number(of: token.term) { take(token.start..<token.end, term) }
+            if mode == .prefix { return forEachPrefix(of: token) { consumer(token.start..<token.end, $0) } }
+            if let term = table.number(of: token.term) { consumer(token.start..<token.end, term) }
         }
     }
 
     @inline(__always)
-    private func forEachToken(in text: [UInt8], _ take: (TextToken) -> Void) {
-        text.withUnsafeBytes { analyzer.forEachToken(in: $0, take) }
+    private func forEachToken(in text: [UInt8], _ consumer: (TextToken) -> Void) {
+        text.withUnsafeBytes { analyzer.forEachToken(in: $0, consumer) }
     }
 
-    private func forEachPrefix(of token: TextToken, _ take: (Int) -> Void) {
+    private func forEachPrefix(of token: TextToken, _ consumer: (Int) -> Void) {
         let term: Int? = table.number(of: token.term)
         for (index, prefix) in prefixWords.enumerated()
         where token.term.starts(with: prefix.bytes) || term != nil && term == prefix.term {
-            take(index)
+            consumer(index)
         }
     }
 

@@ -10,13 +10,13 @@ package struct TextToken {
 }
 
 extension AnalyzerChain.Tokenizer {
-    /// Calls `take` with each token, in the order of their positions. No token is empty.
+    /// Calls `consumer` with each token, in the order of their positions. No token is empty.
     @inline(__always)
-    func forEachToken(in text: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+    func forEachToken(in text: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
         var position: Int = 0
         func takeWord(_ range: Range<Int>) {
             let term: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: text[range])
-            take(TextToken(term: term, position: position, start: range.lowerBound, end: range.upperBound))
+            consumer(TextToken(term: term, position: position, start: range.lowerBound, end: range.upperBound))
             position &+= 1
         }
         switch self {
@@ -33,33 +33,33 @@ extension AnalyzerChain.Tokenizer {
     }
 
     private static func forEachRun(
-        in text: UnsafeRawBufferPointer, where isInside: (Int32) -> Bool, _ take: (Range<Int>) -> Void
+        in text: UnsafeRawBufferPointer, where isInside: (Int32) -> Bool, _ consumer: (Range<Int>) -> Void
     ) {
         var (start, offset): (Int, Int) = (0, 0)
         while offset < text.count {
             let (point, next): (Int32, Int) = CodePoints.next(in: text, at: offset)
             if !isInside(point) {
-                if start < offset { take(start..<offset) }
+                if start < offset { consumer(start..<offset) }
                 start = next
             }
             offset = next
         }
-        if start < offset { take(start..<offset) }
+        if start < offset { consumer(start..<offset) }
     }
 }
 
 extension AnalyzerChain.GramSizes {
-    /// Calls `take` with the byte range of each n-gram, and the index of its first code point.
-    func forEachGram(of text: UnsafeRawBufferPointer, _ take: (Range<Int>, Int) -> Void) {
+    /// Calls `consumer` with the byte range of each n-gram, and the index of its first code point.
+    func forEachGram(of text: UnsafeRawBufferPointer, _ consumer: (Range<Int>, Int) -> Void) {
         var (start, index): (Int, Int) = (0, 0)
         while start < text.count {
             var (end, size): (Int, Int) = (start, 0)
             while end < text.count, size < sizes.upperBound {
                 end = CodePoints.next(in: text, at: end).next
                 size += 1
-                if size >= sizes.lowerBound { take(start..<end, index) }
+                if size >= sizes.lowerBound { consumer(start..<end, index) }
             }
-            if start == 0, keepsOriginal, end < text.count || size < sizes.lowerBound { take(0..<text.count, 0) }
+            if start == 0, keepsOriginal, end < text.count || size < sizes.lowerBound { consumer(0..<text.count, 0) }
             if isEdge { return }
             (start, index) = (CodePoints.next(in: text, at: start).next, index + 1)
         }

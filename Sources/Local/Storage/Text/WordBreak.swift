@@ -11,15 +11,15 @@ enum WordBreak {
     case extend
     case ideograph, southeastAsian, other
 
-    /// Calls `take` with each word of a text, in order. A word must contain a letter or a digit.
-    static func forEachWord(of text: [Int32], _ take: (ArraySlice<Int32>) -> Void) {
+    /// Calls `consumer` with each word of a text, in order. A word must contain a letter or a digit.
+    static func forEachWord(of text: [Int32], _ consumer: (ArraySlice<Int32>) -> Void) {
         let kinds: [WordBreak] = text.map { WordBreak($0) }
-        forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { take(text[$0]) })
+        forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { consumer(text[$0]) })
     }
 
-    /// The UTF-8 variant. `take` receives the byte range of each word.
+    /// The UTF-8 variant. `consumer` receives the byte range of each word.
     @inline(__always)
-    static func forEachWord(inUTF8 text: UnsafeRawBufferPointer, _ take: (Range<Int>) -> Void) {
+    static func forEachWord(inUTF8 text: UnsafeRawBufferPointer, _ consumer: (Range<Int>) -> Void) {
         kindsInASCII.withUnsafeBufferPointer { (kinds: UnsafeBufferPointer<WordBreak>) in
             @inline(__always)
             func kind(at offset: Int) -> (kind: WordBreak, next: Int) {
@@ -27,7 +27,7 @@ enum WordBreak {
                 let (point, next): (Int32, Int) = CodePoints.next(in: text, at: offset)
                 return (WordBreak(point), next)
             }
-            forEachWord(before: text.count, kindAt: kind, take)
+            forEachWord(before: text.count, kindAt: kind, consumer)
         }
     }
 
@@ -36,7 +36,7 @@ enum WordBreak {
     /// - Parameter kindAt: the kind of the code point at an index, and the index of the next one.
     @inline(__always)
     private static func forEachWord(
-        before count: Int, kindAt: (Int) -> (kind: WordBreak, next: Int), _ take: (Range<Int>) -> Void
+        before count: Int, kindAt: (Int) -> (kind: WordBreak, next: Int), _ consumer: (Range<Int>) -> Void
     ) {
         var start: Int = 0
         while start < count {
@@ -62,7 +62,7 @@ enum WordBreak {
                 }
                 isWord = isWord || last.makesWord
             }
-            if isWord { take(start..<end) }
+            if isWord { consumer(start..<end) }
             start = end
         }
     }

@@ -66,7 +66,7 @@ import Testing
             request.isDigest = isDigest
             let writer = PageWriter(request)
             let cursor = ReadCursor(sources: [memtable.makeCursor(request.command)], isReversed: false)
-            while try writer.fill(from: cursor, stepCount: isDigest ? 1 : 1_000) != .finished {}
+            while try writer.fill(from: cursor, stepLimit: isDigest ? 1 : 1_000) != .finished {}
             pages.append(writer.page())
         }
         #expect(pages[0].withoutData == pages[1], "seed \(seed)")
@@ -92,7 +92,7 @@ import Testing
             let writer = PageWriter(request)
             let cursor = ReadCursor(
                 sources: (0..<count).map { _ in memtable.makeCursor(command) }, isReversed: command.isReversed)
-            while try writer.fill(from: cursor, stepCount: 10) != .finished {}
+            while try writer.fill(from: cursor, stepLimit: 10) != .finished {}
             return writer
         }
         #expect(writers[0].page() == writers[1].page(), "seed \(seed)")
@@ -119,7 +119,7 @@ import Testing
             let writer = PageWriter(request)
             let cursor = ReadCursor(
                 sources: (0..<count).map { _ in memtable.makeCursor(request.command) }, isReversed: false)
-            while try writer.fill(from: cursor, stepCount: 10) != .finished {}
+            while try writer.fill(from: cursor, stepLimit: 10) != .finished {}
             return writer
         }
         #expect(writers[0].page() == writers[1].page(), "seed \(seed)")

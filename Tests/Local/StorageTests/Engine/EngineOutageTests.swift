@@ -102,7 +102,7 @@ import Testing
             var flushCount = 0
             _ = try await LogReplay.run(second.commitLog, host: host) { (batch) async throws(StorageError) in
                 try batch.visit { (position, mutation) throws(StorageError) in
-                    try recovery.replay(writer: 0, position: position, mutation)
+                    try recovery.replay(sourceShard: 0, position: position, mutation)
                 }
                 if recovery.isFull {
                     try await recovery.flush()

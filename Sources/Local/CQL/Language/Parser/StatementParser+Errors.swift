@@ -18,31 +18,31 @@ extension StatementParser {
 
     /// The error for text that is grammatical but invalid. The message has no position prefix or snippet.
     func invalidStatement(_ message: String) -> CQLSyntaxError {
-        let place = lineAndColumn(of: Int(current.start))
-        return CQLSyntaxError(message: message, line: place.line, column: place.column)
+        let location = lineAndColumn(of: Int(current.start))
+        return CQLSyntaxError(message: message, line: location.line, column: location.column)
     }
 
     /// The error at the current lexeme: position, problem, lexeme, `suffix` and a snippet of the surrounding text.
     func failure(_ problem: String, _ suffix: String = "") -> CQLSyntaxError {
         let secrets: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
         if isAt(.invalid), let lexicalFailure {
-            let place = lineAndColumn(of: lexicalFailure.offset)
+            let location = lineAndColumn(of: lexicalFailure.offset)
             // The invalid character may be part of a password.
             let isHidden: Bool = secrets != nil && !lexicalFailure.message.contains("<EOF>")
             let words: String =
                 isHidden ? "no viable alternative at character '\(StatementSecrets.mask)'" : lexicalFailure.message
-            let message = "line \(place.line):\(place.column) \(words)"
-            return CQLSyntaxError(message: message, line: place.line, column: place.column)
+            let message = "line \(location.line):\(location.column) \(words)"
+            return CQLSyntaxError(message: message, line: location.line, column: location.column)
         }
         if isAt(.end) {
             return CQLSyntaxError(message: "line 0:-1 \(problem) '<EOF>'\(suffix)", line: 0, column: -1)
         }
-        let place = lineAndColumn(of: Int(current.start))
+        let location = lineAndColumn(of: Int(current.start))
         let isHidden: Bool = secrets != nil && !StatementSecrets.mayShow(current, behind: lexemes[position - 1])
-        let shown = isHidden ? StatementSecrets.mask : escaped(displayText(current))
+        let displayed = isHidden ? StatementSecrets.mask : escaped(displayText(current))
         let around: String = secrets.map { snippet(hidingFrom: $0) } ?? snippet()
-        let message = "line \(place.line):\(place.column) \(problem) '\(shown)'\(suffix) (\(around))"
-        return CQLSyntaxError(message: message, line: place.line, column: place.column)
+        let message = "line \(location.line):\(location.column) \(problem) '\(displayed)'\(suffix) (\(around))"
+        return CQLSyntaxError(message: message, line: location.line, column: location.column)
     }
 
     /// Lines count from 1, columns from 0 in UTF-16 units.

@@ -8,10 +8,10 @@ extension StatementParser {
         while isAt(.plus) || isAt(.minus) {
             // In the list prepend `SET c = [1] + c`, the last `c` is not a term. Leave `+ c` to the assignment parser.
             if isAt(.plus), startsColumn(1) { break }
-            let sign: ArithmeticOperator = isAt(.plus) ? .add : .subtract
+            let operation: ArithmeticOperator = isAt(.plus) ? .add : .subtract
             try extendChain()
             advance()
-            left = .operation(left, sign, try multiplication())
+            left = .operation(left, operation, try multiplication())
         }
         leave()
         return left
@@ -19,10 +19,10 @@ extension StatementParser {
 
     private mutating func multiplication() throws(CQLSyntaxError) -> Term {
         var left = try signedTerm()
-        while let factor = multiplicationOperator {
+        while let operation = multiplicationOperator {
             try extendChain()
             advance()
-            left = .operation(left, factor, try signedTerm())
+            left = .operation(left, operation, try signedTerm())
         }
         return left
     }

@@ -36,8 +36,8 @@ extension CQLPrinter {
     func relations(_ clause: WhereClause) -> String {
         var parts = clause.relations.map(relation)
         for (count, expression) in clause.indexExpressions.enumerated() {
-            let place = min(expression.precedingRelationCount + count, parts.count)
-            parts.insert("expr(" + name(expression.index) + ", " + term(expression.term) + ")", at: place)
+            let insertionIndex = min(expression.precedingRelationCount + count, parts.count)
+            parts.insert("expr(" + name(expression.index) + ", " + term(expression.term) + ")", at: insertionIndex)
         }
         return joined(parts, " AND ") { $0 }
     }

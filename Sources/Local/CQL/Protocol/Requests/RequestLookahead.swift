@@ -19,15 +19,15 @@ public struct RequestLookahead {
         /// Returns the bytes of a bound value, or nil if it is null, unset or truncated.
         @inlinable
         public func value(_ index: Int) -> UnsafeRawBufferPointer? {
-            var (offset, left): (Int, Int) = (0, index)
+            var (offset, remainingCount): (Int, Int) = (0, index)
             while offset <= values.count &- 4, let start = values.baseAddress {
                 let length = Int(Int32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset, as: Int32.self)))
                 offset &+= 4
-                if left == 0 {
+                if remainingCount == 0 {
                     guard length >= 0, length <= values.count &- offset else { return nil }
                     return unsafe UnsafeRawBufferPointer(start: start + offset, count: length)
                 }
-                (offset, left) = (offset &+ max(0, length), left &- 1)
+                (offset, remainingCount) = (offset &+ max(0, length), remainingCount &- 1)
             }
             return nil
         }
@@ -51,14 +51,14 @@ public struct RequestLookahead {
     @inlinable
     public mutating func next() -> Execution? {
         while envelopes.count &- offset >= FrameHeader.byteCount, let start = envelopes.baseAddress {
-            let head: UnsafeRawPointer = unsafe start + offset
-            let length = Int(UInt32(bigEndian: unsafe head.loadUnaligned(fromByteOffset: 5, as: UInt32.self)))
+            let header: UnsafeRawPointer = unsafe start + offset
+            let length = Int(UInt32(bigEndian: unsafe header.loadUnaligned(fromByteOffset: 5, as: UInt32.self)))
             guard length <= envelopes.count &- offset &- FrameHeader.byteCount else { break }
             offset &+= FrameHeader.byteCount &+ length
-            guard unsafe head.load(fromByteOffset: 1, as: UInt8.self) == 0,
-                unsafe head.load(fromByteOffset: 4, as: UInt8.self) == Opcode.execute.rawValue
+            guard unsafe header.load(fromByteOffset: 1, as: UInt8.self) == 0,
+                unsafe header.load(fromByteOffset: 4, as: UInt8.self) == Opcode.execute.rawValue
             else { continue }
-            if let found = execution(unsafe head + FrameHeader.byteCount, length) { return found }
+            if let found = execution(unsafe header + FrameHeader.byteCount, length) { return found }
         }
         passOverAll()
         return nil
@@ -75,17 +75,19 @@ public struct RequestLookahead {
     @inline(__always)
     func execution(_ body: UnsafeRawPointer, _ length: Int) -> Execution? {
         guard length >= 20, UInt16(bigEndian: unsafe body.loadUnaligned(as: UInt16.self)) == 16 else { return nil }
-        var place = 18
+        var valuesOffset = 18
         if hasResultMetadataID {
-            place &+= 2 &+ Int(UInt16(bigEndian: unsafe body.loadUnaligned(fromByteOffset: place, as: UInt16.self)))
+            valuesOffset &+=
+                2 &+ Int(UInt16(bigEndian: unsafe body.loadUnaligned(fromByteOffset: valuesOffset, as: UInt16.self)))
         }
-        place &+= 2 &+ flagsByteCount &+ 2
+        valuesOffset &+= 2 &+ flagsByteCount &+ 2
         // The flag for values (0x01) must be set, and the flag for named values (0x40) must not.
-        guard place <= length, unsafe body.load(fromByteOffset: place &- 3, as: UInt8.self) & 0x41 == 0x01 else {
+        guard valuesOffset <= length, unsafe body.load(fromByteOffset: valuesOffset &- 3, as: UInt8.self) & 0x41 == 0x01
+        else {
             return nil
         }
         return unsafe Execution(
             statementID: UnsafeRawBufferPointer(start: body + 2, count: 16),
-            values: UnsafeRawBufferPointer(start: body + place, count: length &- place))
+            values: UnsafeRawBufferPointer(start: body + valuesOffset, count: length &- valuesOffset))
     }
 }

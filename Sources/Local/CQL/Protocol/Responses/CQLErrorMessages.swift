@@ -20,11 +20,11 @@ extension CQLError {
     public static func casTimeout(
         _ consistency: Consistency, received: Int, required: Int, contentions: Int
     ) -> CQLError {
-        let words =
+        let message =
             "CAS operation timed out: received \(received) of \(required) required responses "
             + "after \(contentions) contention retries"
         return .writeTimeout(
-            message: words, consistency: consistency, received: Int32(clamping: received),
+            message: message, consistency: consistency, received: Int32(clamping: received),
             required: Int32(clamping: required), type: .compareAndSet, contentions: UInt16(clamping: contentions))
     }
 

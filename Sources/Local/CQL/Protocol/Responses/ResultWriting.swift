@@ -37,9 +37,9 @@ extension ByteWriter {
         write(ResultKind.rows.rawValue)
         metadata.write(
             into: &self, version: version, pagingState: pagingState, isSkipped: isSkipped, isChanged: isChanged)
-        let place = RowCountOffset(offset: count)
+        let rowCountOffset = RowCountOffset(offset: count)
         write(UInt32(0))
-        return place
+        return rowCountOffset
     }
 
     /// Appends a complete Rows result whose rows were written to the separate writer `rows`. Use it when the paging
@@ -48,16 +48,16 @@ extension ByteWriter {
         _ metadata: ResultMetadata, version: ProtocolVersion, pagingState: [UInt8]?, isSkipped: Bool, isChanged: Bool,
         rowCount: Int, rows: borrowing ByteWriter
     ) {
-        let place = beginRows(
+        let rowCountOffset = beginRows(
             metadata, version: version, pagingState: pagingState, isSkipped: isSkipped, isChanged: isChanged)
         rows.withUnsafeBytes { write($0) }
-        endRows(place, rowCount: rowCount)
+        endRows(rowCountOffset, rowCount: rowCount)
     }
 
     /// Fills in the row count.
     @inlinable
-    public mutating func endRows(_ place: RowCountOffset, rowCount: Int) {
-        overwrite(UInt32(truncatingIfNeeded: rowCount), at: place.offset)
+    public mutating func endRows(_ rowCountOffset: RowCountOffset, rowCount: Int) {
+        overwrite(UInt32(truncatingIfNeeded: rowCount), at: rowCountOffset.offset)
     }
 
     /// Appends the body of a Set_keyspace result.

@@ -9,13 +9,13 @@ extension ShardMessages {
     private static let sessionByteCount = 16
 
     /// Returns the trace of an incoming request, or nil if it is not traced.
-    package func trace(of place: ReplyAddress) -> RequestTrace? {
-        place.isTraced ? openTraces.find(place.trace) : nil
+    package func trace(of replyAddress: ReplyAddress) -> RequestTrace? {
+        replyAddress.isTraced ? openTraces.find(replyAddress.trace) : nil
     }
 
     /// Returns a reply address whose response carries `trace` instead of the message's own trace.
-    package func place(_ place: ReplyAddress, with trace: RequestTrace) -> ReplyAddress {
-        place.with(trace: openTraces.insert(trace, until: place.deadlineNanoseconds, now: now))
+    package func place(_ replyAddress: ReplyAddress, with trace: RequestTrace) -> ReplyAddress {
+        replyAddress.with(trace: openTraces.insert(trace, until: replyAddress.deadlineNanoseconds, now: now))
     }
 
     /// Creates a trace that starts on this node now.
@@ -31,16 +31,16 @@ extension ShardMessages {
     }
 
     /// Dispatches a traced request.
-    func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyAddress) {
+    func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
         let span = unsafe RawSpan(_unsafeBytes: body)
         guard let session = UUID(span) else {
-            return fail(place, code: TransportFailure.handlerFailed, reason: "The message is truncated")
+            return fail(replyAddress, code: TransportFailure.handlerFailed, reason: "The message is truncated")
         }
         let trace: RequestTrace = makeTrace(session)
-        let verb: String = Verb(rawValue: place.verbNumber)?.traceName ?? "UNKNOWN"
+        let verb: String = Verb(rawValue: replyAddress.verbNumber)?.traceName ?? "UNKNOWN"
         trace.add("\(verb)_REQ message received from \(link.traceText)")
         let rest = UnsafeRawBufferPointer(rebasing: body[ShardMessages.sessionByteCount...])
-        carryOut(rest, link, self.place(place, with: trace))
+        carryOut(rest, link, self.place(replyAddress, with: trace))
     }
 
     /// Passes the events of a traced response to its receiver. Returns the rest of the body, or nil if it is corrupt.
@@ -54,9 +54,11 @@ extension ShardMessages {
     }
 
     /// Begins a response with the events that were recorded on this node.
-    func beginTracedReply(_ place: ReplyAddress, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
-        guard let trace = openTraces.take(place.trace) else { return link.beginResponse(place, flags) ? link : nil }
-        guard link.beginResponse(place, flags | MessageHeader.traced) else { return nil }
+    func beginTracedReply(_ replyAddress: ReplyAddress, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
+        guard let trace = openTraces.take(replyAddress.trace) else {
+            return link.beginResponse(replyAddress, flags) ? link : nil
+        }
+        guard link.beginResponse(replyAddress, flags | MessageHeader.traced) else { return nil }
         trace.add("Enqueuing response to \(link.traceText)")
         TraceEvent.write(trace.takeEvents(), to: &link.output)
         return link
