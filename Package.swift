@@ -286,9 +286,11 @@ let layers: [Target] = [
         ],
         unoptimised),
     // Tools.
+    // Script parsing, COPY and result formats.
     layer("Shell", imports: ["Driver", "CQL", "Environment", "DataModel", "Primitives"]),
-    // The shell as a program: login, prompt, line editor and completion.
-    layer("ShellConsole", imports: ["Shell", "Driver", "CQL", "Environment", "Primitives"], unoptimised),
+    // The shell as a program: login, session, commands, line editor and completion.
+    layer(
+        "ShellConsole", imports: ["Shell", "Driver", "CQL", "Environment", "DataModel", "Primitives"], unoptimised),
     // What a benchmark runs for each request.
     layer("LoadGeneration", imports: ["Driver", "CZlib", "CQL", "DataModel", "Environment", "Primitives", histogram]),
     layer(

@@ -2,6 +2,7 @@ import ArgumentParser
 import DevelopmentCluster
 import Environment
 import Shell
+import ShellConsole
 import SystemHost
 
 /// The login, TLS and timeout flags of the commands that read cqlshrc.

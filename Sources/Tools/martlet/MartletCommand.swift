@@ -1,5 +1,6 @@
 import ArgumentParser
 import Shell
+import ShellConsole
 import SystemHost
 
 /// The entry point.

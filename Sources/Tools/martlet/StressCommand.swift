@@ -4,6 +4,7 @@ import Driver
 import Environment
 import LoadGeneration
 import Shell
+import ShellConsole
 import SystemHost
 
 /// `martlet stress`: the load generator with the command line of cassandra-stress.

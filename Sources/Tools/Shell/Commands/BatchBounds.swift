@@ -2,9 +2,9 @@
 ///
 /// Such a batch follows a `LevelPrefix`, or its start has a mistake. If it were cut at its semicolons, only its first
 /// write would be rejected, and the others would be executed.
-enum BatchBounds {
+package enum BatchBounds {
     /// Whether the text begins a batch and does not end it.
-    static func opens(_ text: String) -> Bool {
+    package static func opens(_ text: String) -> Bool {
         if continuesTransaction(text) { return true }
         // Scripts are long, so rule out most statements without splitting them into words.
         guard text.suffix(11).lowercased() != "apply batch", containsBegin(text) else { return false }
@@ -28,7 +28,7 @@ enum BatchBounds {
 
     static func closes(_ text: String) -> Bool { lastEnd(in: text, words(text)) != nil && !opens(text) }
 
-    static func isTransaction(_ text: String) -> Bool { words(text).contains(["begin", "transaction"]) }
+    package static func isTransaction(_ text: String) -> Bool { words(text).contains(["begin", "transaction"]) }
 
     /// The index after the last APPLY BATCH or COMMIT TRANSACTION. With a symbol between them, these words are names.
     private static func lastEnd(in text: String, _ words: [String]) -> Int? {

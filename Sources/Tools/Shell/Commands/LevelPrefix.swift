@@ -3,7 +3,7 @@
 /// The statement starts on the same line. At the end of a line, the same words set the session's level.
 package struct LevelPrefix {
     /// The CONSISTENCY and SERIAL CONSISTENCY commands before the statement, which may be `.improper`.
-    private(set) var commands: [ClientCommand] = []
+    package private(set) var commands: [ClientCommand] = []
     package let statement: String
 
     /// The words that can start the statement. DESCRIBE reads no replicas.

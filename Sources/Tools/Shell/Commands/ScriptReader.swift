@@ -28,7 +28,7 @@ package struct ScriptReader {
     /// Whether the next line continues a string, a quoted name or a comment.
     package var isInsideText: Bool { ![.nothing, .statement, .batch].contains(splitter.remainder) }
 
-    var isInsideComment: Bool { splitter.remainder == .comment }
+    package var isInsideComment: Bool { splitter.remainder == .comment }
 
     /// The first line of the incomplete statement, or else the next line.
     package var nextLine: Int {
@@ -85,7 +85,7 @@ package struct ScriptReader {
     }
 
     /// Counts lines that are not CQL.
-    mutating func skip(lineCount count: Int) {
+    package mutating func skip(lineCount count: Int) {
         lineCount += count
     }
 

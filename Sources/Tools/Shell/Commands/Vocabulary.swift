@@ -17,7 +17,7 @@ package enum Vocabulary {
         "list", "map", "set", "frozen", "smallint", "time", "timeuuid", "tinyint", "tuple", "varint", "vector",
         "counter", "duration", "ascii", "varchar",
     ]
-    static let keywords: [String] = [
+    package static let keywords: [String] = [
         "ADD", "AGGREGATE", "ALL", "ALLOW", "ALTER", "AND", "APPLY", "AS", "ASC", "BATCH", "BEGIN", "BY", "CALLED",
         "CAST", "CLUSTERING", "COMPACT", "CONTAINS", "COUNT", "COUNTER", "CREATE", "CUSTOM", "DELETE", "DESC",
         "DISTINCT", "DROP", "ENTRIES", "EXISTS", "FILTERING", "FROM", "FROZEN", "FULL", "FUNCTION", "GRANT", "GROUP",

@@ -27,7 +27,7 @@ struct CopyDryRun {
     let header: CopyHeader
     let prefix: LevelPrefix?
 
-    func run(_ given: CopyCommand, in session: isolated ShellSession) async throws {
+    func run(_ given: CopyCommand, in session: isolated any CopySession) async throws {
         var command: CopyCommand = given
         var check: CopyCheck
         session.printLine("\nDry run of the import into \(table.shownName): nothing is written.")
@@ -47,7 +47,7 @@ struct CopyDryRun {
     }
 
     /// Adds the settings that are detected from the beginning of the first file.
-    private func detectOptions(_ command: inout CopyCommand, in session: isolated ShellSession) async throws {
+    private func detectOptions(_ command: inout CopyCommand, in session: isolated any CopySession) async throws {
         guard let list = command.path else { return }
         let paths: [String] = try await session.copyPaths(list)
         guard let path = paths.first else { return }
@@ -80,7 +80,7 @@ struct CopyDryRun {
         }
     }
 
-    private func checkRows(_ command: CopyCommand, in session: isolated ShellSession) async throws -> CopyCheck {
+    private func checkRows(_ command: CopyCommand, in session: isolated any CopySession) async throws -> CopyCheck {
         let options: CopyOptions = command.options
         var table: CopyTable = self.table
         var input: CopyInput = try await session.copyInput(command, header.skipping(options), &table)
@@ -91,7 +91,7 @@ struct CopyDryRun {
         defer {
             if hasProgressLine { session.printText(progress.lastReport()) }
             // With -e or -f the input has no statements, and may be endless.
-            if session.options.statements == nil, session.options.file == nil { input.discardLines() }
+            if session.readsStatementsFromInput { input.discardLines() }
         }
         do {
             let source: CopyRows = try await session.prepareImport(into: table, options, client).source
@@ -125,7 +125,7 @@ struct CopyDryRun {
     }
 
     /// Checks the files again with each warning's remedy, and keeps the remedies that cause no additional failures.
-    private func tryRemedies(_ check: inout CopyCheck, _ command: CopyCommand, in session: isolated ShellSession)
+    private func tryRemedies(_ check: inout CopyCheck, _ command: CopyCommand, in session: isolated any CopySession)
         async throws
     {
         let advised: [CopySetting] = check.warnings.compactMap(\.remedy)
@@ -146,8 +146,9 @@ struct CopyDryRun {
         }
     }
 
-    private func report(_ check: CopyCheck, of command: CopyCommand, isAsGiven: Bool, in session: isolated ShellSession)
-    {
+    private func report(
+        _ check: CopyCheck, of command: CopyCommand, isAsGiven: Bool, in session: isolated any CopySession
+    ) {
         if !check.preview.isEmpty { session.printLine((["First row:"] + check.preview).joined(separator: "\n  ")) }
         for line in check.headerWarnings + check.warnings.map(\.line) { session.terminal.writeError(line) }
         for sentence in check.counts.messages { session.reportError(sentence) }

@@ -22,7 +22,7 @@ struct CopyErrorFile {
 
     func isDue(_ counts: CopyCounts) -> Bool { !mayBeInput && counts.failedByteCount >= CopyErrorFile.bufferByteLimit }
 
-    mutating func write(_ rows: [UInt8], in session: isolated ShellSession) async {
+    mutating func write(_ rows: [UInt8], in session: isolated any CopySession) async {
         guard failure == nil else { return }
         do {
             if !isStarted { try await setAside(in: session) }
@@ -34,7 +34,7 @@ struct CopyErrorFile {
     }
 
     /// Renames an earlier error file, which may hold the only copy of its rows. Skips directories, pipes and devices.
-    private func setAside(in session: isolated ShellSession) async throws {
+    private func setAside(in session: isolated any CopySession) async throws {
         let kind: DiskEntryKind? = try await session.host.disk.kind(of: path)
         // Pipes and devices have no size, but /dev/stderr can be a link to a regular file.
         if kind == .directory || kind == .file(byteCount: 0) || path.hasPrefix("/dev/std") { return }

@@ -11,7 +11,7 @@ struct CopyExport: Sendable {
     let path: String?
     let options: CopyOptions
 
-    func run(in session: isolated ShellSession) async throws {
+    func run(in session: isolated any CopySession) async throws {
         var output: CopyOutput = CopyOutput(path: path, disk: session.host.disk, rowsPerFile: options.rowsPerFile)
         do {
             try await write(to: &output, in: session)
@@ -39,7 +39,7 @@ struct CopyExport: Sendable {
         try await backoff.run { try await client.query(table.selection(options), options: sent) }
     }
 
-    private func write(to output: inout CopyOutput, in session: isolated ShellSession) async throws {
+    private func write(to output: inout CopyOutput, in session: isolated any CopySession) async throws {
         var progress = CopyProgress(
             options, session.host.time, isShown: path != nil && session.terminal.isOutputTerminal)
         if path != nil {
@@ -79,7 +79,7 @@ struct CopyExport: Sendable {
             } else {
                 try await output.write(writer.take())
             }
-            if path == nil, session.capturePath == nil, session.terminal.isOutputLost { break }
+            if path == nil, session.isOutputLost { break }
             if let text = progress.report() { session.printText(text) }
             do {
                 guard let read = try await following else { break }

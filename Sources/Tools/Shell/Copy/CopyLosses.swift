@@ -2,13 +2,13 @@ import DataModel
 import Primitives
 
 /// Counts the exported values that a CSV file cannot distinguish from null.
-struct CopyLosses {
+package struct CopyLosses {
     /// The null marker, if it is always quoted, so that quotes cannot mark it as a value.
     private let ambiguousMarker: String?
     private var emptyCount: Int = 0
     private var markerCount: Int = 0
 
-    init(_ options: CopyOptions) {
+    package init(_ options: CopyOptions) {
         self.ambiguousMarker = options.dialect.needsQuotes(options.null) ? options.null : nil
     }
 
@@ -22,7 +22,7 @@ struct CopyLosses {
     }
 
     /// Lines for standard error.
-    var warnings: [String] {
+    package var warnings: [String] {
         var lines: [String] = []
         if emptyCount > 0 {
             lines.append(

@@ -1,3 +1,5 @@
+import DataModel
+
 /// A column of a table that is copied.
 struct CopyColumn: Comparable, Sendable {
     /// In the order of the columns in a result.
@@ -49,7 +51,7 @@ struct CopyTable: Sendable {
 
     var shownName: String { "\(keyspace).\(name)" }
     var shownColumns: String { columns.map(\.name).joined(separator: ", ") }
-    private var quotedTable: String { ShellSession.quotedName(keyspace) + "." + ShellSession.quotedName(name) }
+    private var quotedTable: String { CQLIdentifier.quoted(keyspace) + "." + CQLIdentifier.quoted(name) }
 
     func skipWarning(_ options: CopyOptions) -> String? {
         let unmatched: String = options.skippedColumns.filter { name in !columns.contains { $0.isNamed(name) } }
@@ -58,8 +60,8 @@ struct CopyTable: Sendable {
     }
 
     func selection(_ options: CopyOptions) -> String {
-        let list: String = columns.map { ShellSession.quotedName($0.name) }.joined(separator: ", ")
-        let key: String = partitionKey.map { ShellSession.quotedName($0) }.joined(separator: ", ")
+        let list: String = columns.map { CQLIdentifier.quoted($0.name) }.joined(separator: ", ")
+        let key: String = partitionKey.map { CQLIdentifier.quoted($0) }.joined(separator: ", ")
         var bounds: [String] = []
         if let token = options.beginToken { bounds.append("token(\(key)) > \(token)") }
         if let token = options.endToken { bounds.append("token(\(key)) <= \(token)") }
@@ -70,7 +72,7 @@ struct CopyTable: Sendable {
     /// Returns the statement that writes a row. Its markers follow `markerOrder`. The last marker is the timestamp,
     /// except for counters and serial tables.
     func insertion(_ options: CopyOptions, _ columns: [CopyColumn]) -> String {
-        let names: [String] = columns.map { ShellSession.quotedName($0.name) }
+        let names: [String] = columns.map { CQLIdentifier.quoted($0.name) }
         if !columns.contains(where: { $0.isCounter }) {
             let marks: String = columns.map { _ in "?" }.joined(separator: ", ")
             let using: [String] = (options.timeToLive.map { ["TTL \($0)"] } ?? []) + (isSerial ? [] : ["TIMESTAMP ?"])
@@ -78,10 +80,10 @@ struct CopyTable: Sendable {
                 + (using.isEmpty ? "" : " USING " + using.joined(separator: " AND "))
         }
         let counters: [String] = columns.filter { $0.isCounter }.map { column in
-            let name: String = ShellSession.quotedName(column.name)
+            let name: String = CQLIdentifier.quoted(column.name)
             return "\(name) = \(name) + ?"
         }
-        let keys: [String] = columns.filter { !$0.isCounter }.map { ShellSession.quotedName($0.name) + " = ?" }
+        let keys: [String] = columns.filter { !$0.isCounter }.map { CQLIdentifier.quoted($0.name) + " = ?" }
         return "UPDATE \(quotedTable) SET \(counters.joined(separator: ", ")) WHERE \(keys.joined(separator: " AND "))"
     }
 

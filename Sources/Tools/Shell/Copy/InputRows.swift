@@ -1,24 +1,12 @@
 /// Keeps the rows that a COPY FROM STDIN leaves unread from being executed as statements or imported by the next COPY.
-struct InputRows {
-    let inputLines: InputLines
+package struct InputRows {
+    private let inputLines: InputLines
 
-    /// Executes an entry of a script. Its rows, if it has any, stand in for standard input.
-    func submit(_ entry: ScriptReader.Entry, rows: [String], source: String, in session: isolated ShellSession) async
-        -> Bool
-    {
-        if rows.isEmpty { return await session.submit(entry, source: source) }
-        let (unread, wasInsideRows): ([UInt8], Bool) = (inputLines.takeRest(), inputLines.isInsideRows)
-        defer {
-            _ = inputLines.takeRest()
-            inputLines.put(unread)
-            inputLines.isInsideRows = wasInsideRows
-        }
-        inputLines.isInsideRows = false
-        inputLines.put(Array(rows.joined().utf8))
-        return await session.submit(entry, source: source)
+    package init(inputLines: InputLines) {
+        self.inputLines = inputLines
     }
 
-    func begin(in session: isolated ShellSession) {
+    package func begin(in session: isolated any CopySession) {
         if inputLines.isInsideRows {
             inputLines.discardRows(waits: true)
             if inputLines.peek() == nil {
@@ -30,11 +18,11 @@ struct InputRows {
 
     /// Without a failure, only MAXROWS can have ended the import early. Then `\.` may be left out before a statement,
     /// unless `isRow` accepts its line.
-    func end(hasFailed: Bool, in session: isolated ShellSession, isRow: (String) -> Bool = { _ in true }) {
+    package func end(hasFailed: Bool, in session: isolated any CopySession, isRow: (String) -> Bool = { _ in true }) {
         guard inputLines.isInsideRows else { return }
         if session.terminal.isInputTerminal { return discardTypedRows(hasFailed: hasFailed, in: session) }
-        if session.options.statements != nil || session.options.file != nil
-            || hasFailed && session.settings.stopsOnError
+        if !session.readsStatementsFromInput
+            || hasFailed && session.stopsOnError
         {
             // The input may be endless, so it is skipped only if another COPY needs what follows.
             return
@@ -52,7 +40,7 @@ struct InputRows {
     }
 
     /// Without `\.`, the skipped lines may include statements, which is reported.
-    private func discardRowsAfterLimit(in session: isolated ShellSession, isRow: (String) -> Bool) {
+    private func discardRowsAfterLimit(in session: isolated any CopySession, isRow: (String) -> Bool) {
         inputLines.isInsideRows = false
         var count: Int = 0
         var statement: String?
@@ -80,7 +68,7 @@ struct InputRows {
         CopyCommand.readsInput(LevelPrefix(text)?.statement ?? text)
     }
 
-    private func discardTypedRows(hasFailed: Bool, in session: isolated ShellSession) {
+    private func discardTypedRows(hasFailed: Bool, in session: isolated any CopySession) {
         if !hasFailed {
             session.printLine("[MAXROWS is reached; lines up to \\. are skipped]")
             inputLines.discardRows(waits: true)
@@ -123,7 +111,7 @@ struct InputRows {
 
 extension LineSplitter {
     /// Takes the lines after a COPY FROM STDIN up to and including `\.`, with their ends; none if the script has no such line.
-    mutating func takeRows(of entry: ScriptReader.Entry) -> [String] {
+    package mutating func takeRows(of entry: ScriptReader.Entry) -> [String] {
         guard CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text) else { return [] }
         var (rest, rows): (LineSplitter, [String]) = (self, [])
         while true {

@@ -36,7 +36,7 @@ package struct UnreadableText: Error, Equatable, Sendable {
 }
 
 /// Converts user input to UTF-8. On failure, it guesses the actual encoding.
-struct ExplainingDecoder {
+package struct ExplainingDecoder {
     private var decoder: TextDecoder
     /// The number of multibyte characters read so far.
     private var wideCharacterCount = 0
@@ -52,7 +52,7 @@ struct ExplainingDecoder {
     }
 
     /// Decodes a complete text.
-    static func decode(_ bytes: [UInt8], _ encoding: TextEncoding?) throws(UnreadableText) -> [UInt8] {
+    package static func decode(_ bytes: [UInt8], _ encoding: TextEncoding?) throws(UnreadableText) -> [UInt8] {
         var decoder = ExplainingDecoder(encoding)
         var text: [UInt8] = []
         text.reserveCapacity(bytes.count)

@@ -32,7 +32,7 @@ package enum HelpText {
     }
 
     /// The pages for the arguments of HELP, which name one topic or one each; nil if a topic is unknown.
-    static func pages(_ words: [String]) -> String? {
+    package static func pages(_ words: [String]) -> String? {
         if words.isEmpty { return overview }
         if let page = text(words.joined(separator: " ")) { return "\n\(page)\n" }
         let pages: [String] = words.compactMap { text($0) }

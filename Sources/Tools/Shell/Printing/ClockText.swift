@@ -1,11 +1,11 @@
 import DataModel
 
 /// Formats times for the shell, always in UTC.
-enum ClockText {
+package enum ClockText {
     private static let microsecondsPerDay: Int64 = 86_400_000_000
 
     /// `2015-06-10 12:00:00.000000`; nil outside the years 1 to 9999.
-    static func dateAndTime(microseconds: Int64) -> String? {
+    package static func dateAndTime(microseconds: Int64) -> String? {
         var days: Int64 = microseconds / microsecondsPerDay
         var ofDay: Int64 = microseconds % microsecondsPerDay
         if ofDay < 0 {
@@ -21,14 +21,14 @@ enum ClockText {
     }
 
     /// `2015-06-10 12:00:00.000000+0000`, or the raw number outside the years 1 to 9999.
-    static func timestamp(milliseconds: Int64) -> String {
+    package static func timestamp(milliseconds: Int64) -> String {
         let (microseconds, isTooLarge) = milliseconds.multipliedReportingOverflow(by: 1_000)
         guard !isTooLarge, let text = dateAndTime(microseconds: microseconds) else { return String(milliseconds) }
         return text + "+0000"
     }
 
     /// `12`, or `12.345` with the fraction.
-    static func milliseconds(nanoseconds: UInt64, hasFraction: Bool) -> String {
+    package static func milliseconds(nanoseconds: UInt64, hasFraction: Bool) -> String {
         String(nanoseconds / 1_000_000) + (hasFraction ? "." + padded(Int64(nanoseconds / 1_000 % 1_000), 3) : "")
     }
 

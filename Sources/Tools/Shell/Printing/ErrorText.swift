@@ -5,8 +5,9 @@ import Driver
 /// Formats errors as cqlsh does, because scripts match on the text.
 package enum ErrorText {
     /// For a read whose cancellation the server has confirmed.
-    static let cancelledOnServer: String = "Cancelled: the statement was stopped on the server"
-    static let cancellingJob: String = "Cancelled: the job was asked to stop; SHOW BACKUP JOBS shows its outcome"
+    package static let cancelledOnServer: String = "Cancelled: the statement was stopped on the server"
+    package static let cancellingJob: String =
+        "Cancelled: the job was asked to stop; SHOW BACKUP JOBS shows its outcome"
 
     /// For example `InvalidRequest: Error from server: code=2200 [Invalid query] message="…"`.
     package static func text(_ error: any Error) -> String {

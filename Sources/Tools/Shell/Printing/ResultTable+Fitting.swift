@@ -24,7 +24,7 @@ extension ResultTable {
     }
 
     /// The table with these column widths. Wrapped columns, and `leftAligned`, are aligned to the left.
-    func drawn(wrappedTo widths: [Int], leftAligned: Int? = nil) -> String {
+    package func drawn(wrappedTo widths: [Int], leftAligned: Int? = nil) -> String {
         let natural: [Int] = self.widths
         let body: [String] = rows.map {
             ResultTable.lines($0, widths) { $0 == leftAligned || widths[$0] < natural[$0] }

@@ -1,9 +1,9 @@
 import CQL
-import Driver
+package import Driver
 
 extension ResultTable {
     /// Formats a page of a result. `kinds` gives the kind of each column, which determines the color of its name.
-    init(_ rows: ResultRows, kinds: [String: String], painter: ValueFormatter) {
+    package init(_ rows: ResultRows, kinds: [String: String], painter: ValueFormatter) {
         let names: [StyledText] = rows.columns.map { column in
             switch kinds[column.name] {
             case "partition_key": painter.name(column.name, color: .red)

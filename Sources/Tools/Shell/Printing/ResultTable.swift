@@ -32,10 +32,10 @@ package struct ResultTable: Sendable {
     }
 
     /// The display width of a line.
-    var width: Int { widths.reduce(0) { $0 + $1 + 3 } - 1 }
+    package var width: Int { widths.reduce(0) { $0 + $1 + 3 } - 1 }
 
     /// The width of the widest cell in each column.
-    var widths: [Int] {
+    package var widths: [Int] {
         var widths: [Int] = names.map(\.width)
         for row in rows {
             for (index, value) in row.enumerated() where index < widths.count {
@@ -71,7 +71,7 @@ package struct ResultTable: Sendable {
         "-" + widths.map { String(repeating: "-", count: $0) }.joined(separator: "-+-") + "-\n"
     }
 
-    static func trimmingTrailingSpaces(_ text: String) -> Substring {
+    package static func trimmingTrailingSpaces(_ text: String) -> Substring {
         var text = Substring(text)
         while text.hasSuffix(" ") { text = text.dropLast() }
         return text

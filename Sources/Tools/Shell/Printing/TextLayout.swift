@@ -1,5 +1,5 @@
 /// Wraps and clips a line by display width, keeping its colors.
-struct TextLayout {
+package struct TextLayout {
     private struct Glyph {
         let character: Character
         let width: Int
@@ -9,7 +9,7 @@ struct TextLayout {
     private var glyphs: [Glyph] = []
 
     /// - Parameter styled: one line, which may contain the sequences of `TextColor`.
-    init(_ styled: String) {
+    package init(_ styled: String) {
         var color: TextColor?
         for (index, part) in styled.unicodeScalars.split(separator: "\u{1B}", omittingEmptySubsequences: false)
             .enumerated()
@@ -24,14 +24,14 @@ struct TextLayout {
     }
 
     /// Wrapped lines that each start with `indent` and end with a line feed.
-    static func paragraph(_ styled: String, indent: String, width: Int) -> String {
+    package static func paragraph(_ styled: String, indent: String, width: Int) -> String {
         TextLayout(styled).wrapped(to: width - DisplayWidth.of(indent)).map { indent + $0.styled + "\n" }.joined()
     }
 
-    var width: Int { glyphs.reduce(0) { $0 + $1.width } }
+    package var width: Int { glyphs.reduce(0) { $0 + $1.width } }
 
     /// At least one line. A line breaks at its last space, which is dropped, or else at the margin.
-    func wrapped(to width: Int, breaksAtSpaces: Bool = true) -> [StyledText] {
+    package func wrapped(to width: Int, breaksAtSpaces: Bool = true) -> [StyledText] {
         var lines: [StyledText] = []
         var start: Int = 0
         repeat {
@@ -45,7 +45,7 @@ struct TextLayout {
     }
 
     /// The part that is visible in a window. Half of a wide character at the left edge becomes a space.
-    func clipped(from column: Int, width: Int) -> String {
+    package func clipped(from column: Int, width: Int) -> String {
         var start: Int = 0
         var skipped: Int = 0
         while start < glyphs.count, skipped < column {

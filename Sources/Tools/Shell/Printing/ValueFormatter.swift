@@ -211,8 +211,8 @@ package struct ValueFormatter: Sendable {
 }
 
 /// Formats IP addresses in their shortest form (RFC 5952).
-enum AddressText {
-    static func text(_ bytes: [UInt8]) -> String {
+package enum AddressText {
+    package static func text(_ bytes: [UInt8]) -> String {
         guard bytes.count == 16 else { return bytes.map { String($0) }.joined(separator: ".") }
         let groups: [UInt16] = stride(from: 0, to: 16, by: 2).map { UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1]) }
         var longest: Range<Int> = 0..<0

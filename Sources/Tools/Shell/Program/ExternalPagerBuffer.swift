@@ -1,18 +1,24 @@
-import Environment
+package import Environment
 
 /// Output that is collected for the user's own pager.
-struct ExternalPagerBuffer {
+package struct ExternalPagerBuffer {
     /// A longer result is shown in parts, so that a large table is not fetched completely.
     private static let lineLimit: Int = 10_000
     private static let byteLimit: Int = 16 << 20
 
-    let command: String
-    private(set) var text: String = ""
-    private(set) var lineCount: Int = 0
+    package let command: String
+    package private(set) var text: String = ""
+    package private(set) var lineCount: Int = 0
     /// Whether a table needs sideways scrolling.
-    private(set) var isWide: Bool = false
+    package private(set) var isWide: Bool = false
 
-    var isFull: Bool { lineCount >= ExternalPagerBuffer.lineLimit || text.utf8.count >= ExternalPagerBuffer.byteLimit }
+    package init(command: String) {
+        self.command = command
+    }
+
+    package var isFull: Bool {
+        lineCount >= ExternalPagerBuffer.lineLimit || text.utf8.count >= ExternalPagerBuffer.byteLimit
+    }
 
     /// The text without colors, which many pagers would show as escape sequences.
     private var plainBytes: [UInt8] {
@@ -24,17 +30,17 @@ struct ExternalPagerBuffer {
         }
     }
 
-    mutating func append(_ more: String) {
+    package mutating func append(_ more: String) {
         text += more
         lineCount += more.utf8.count { $0 == UInt8(ascii: "\n") }
     }
 
-    mutating func note(table: String, screenWidth: Int) {
+    package mutating func note(table: String, screenWidth: Int) {
         isWide = isWide || table.split(separator: "\n").contains { TextLayout(String($0)).width > screenWidth }
     }
 
     /// Runs the pager and waits for it; false if it failed, which is reported.
-    func show(on terminal: any ShellTerminal, _ disk: any Disk) async -> Bool {
+    package func show(on terminal: any ShellTerminal, _ disk: any Disk) async -> Bool {
         do {
             // The temporary file becomes the standard input, so that the command may be a pipeline.
             let redirected: String = "(\(command)\n) <"

@@ -29,12 +29,12 @@ package final class InputLines: Sendable {
     package var lineEnd: String { state.withLock { $0.lines.lineEnd } }
 
     /// Takes a line that has already arrived.
-    func buffered() -> String? {
+    package func buffered() -> String? {
         state.withLock { $0.lines.next() }
     }
 
     /// Waits for input. Returns false at its end or on cancellation. The last line may lack a terminator.
-    func wait() -> Bool {
+    package func wait() -> Bool {
         if fault != nil { return false }
         // A blocking read cannot be interrupted, so poll for cancellation.
         while !terminal.hasInput(withinMilliseconds: 100) {
@@ -83,7 +83,7 @@ package final class InputLines: Sendable {
     }
 
     /// Whether input is available now or within an imperceptible delay.
-    var hasMoreSoon: Bool { terminal.hasInput(withinMilliseconds: 10) }
+    package var hasMoreSoon: Bool { terminal.hasInput(withinMilliseconds: 10) }
 
     /// Waits for the next line. Returns nil at the end.
     package func next() -> String? {
@@ -94,7 +94,7 @@ package final class InputLines: Sendable {
     }
 
     /// Returns the next line without consuming it.
-    func peek() -> String? {
+    package func peek() -> String? {
         func look() -> String? {
             var copy: LineSplitter = state.withLock { $0.lines }
             return copy.next()
@@ -104,7 +104,7 @@ package final class InputLines: Sendable {
     }
 
     /// Whether the next lines, up to `\.`, are the rows of a COPY.
-    var isInsideRows: Bool {
+    package var isInsideRows: Bool {
         get { state.withLock { $0.isInsideRows } }
         set { state.withLock { $0.isInsideRows = newValue } }
     }
@@ -124,14 +124,16 @@ package final class InputLines: Sendable {
 }
 
 /// Splits UTF-8 into lines.
-struct LineSplitter {
+package struct LineSplitter {
     private var bytes: [UInt8] = []
     private var start = 0
     private var isFinished = false
     /// How the last line ended.
-    private(set) var lineEnd: String = "\n"
+    package private(set) var lineEnd: String = "\n"
 
-    mutating func append(_ more: [UInt8]) {
+    package init() {}
+
+    package mutating func append(_ more: [UInt8]) {
         if start > 0 {
             bytes.removeSubrange(..<start)
             start = 0
@@ -140,7 +142,7 @@ struct LineSplitter {
     }
 
     /// Marks the end of the input, which completes an unterminated last line.
-    mutating func finish() {
+    package mutating func finish() {
         isFinished = true
     }
 
@@ -154,7 +156,7 @@ struct LineSplitter {
     }
 
     /// Takes the next line without its terminator. Returns nil if more bytes are needed.
-    mutating func next() -> String? {
+    package mutating func next() -> String? {
         guard start < bytes.count else { return nil }
         let found: Int? = bytes[start...].firstIndex(of: UInt8(ascii: "\n"))
         guard let end = found ?? (isFinished ? bytes.count : nil) else { return nil }

@@ -1,4 +1,4 @@
-import CQL
+package import CQL
 
 /// Determines which statements may be executed concurrently with their neighbors in a script.
 ///
@@ -10,7 +10,7 @@ package enum StatementOrder {
     package static func isOrderIndependent(_ text: String) -> Bool { tables(ofFree: text) != nil }
 
     /// Returns the tables that a statement writes; nil unless it is order-independent.
-    static func tables(ofFree text: String) -> [QualifiedName]? {
+    package static func tables(ofFree text: String) -> [QualifiedName]? {
         // The first letter rules out most other statements without parsing.
         guard let start = text.utf8.first, "IiUuDdBb".utf8.contains(start) else { return nil }
         guard let parsed = try? CQLParser.parse(text), parsed.bindMarkers.isEmpty else { return nil }
@@ -37,7 +37,7 @@ package enum StatementOrder {
 
     /// Whether an order-independent statement may be retried after Overloaded. A batch or an IN may have written some
     /// of its partitions, and writing a list twice with one timestamp duplicates its elements.
-    static func mayBeResent(_ text: String) -> Bool {
+    package static func mayBeResent(_ text: String) -> Bool {
         let words: [Substring] = text.uppercased().split { !$0.isLetter }
         return !text.contains("[") || words.first == "INSERT" || words.first != "BEGIN" && !words.contains("IN")
     }

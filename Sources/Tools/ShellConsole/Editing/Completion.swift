@@ -1,4 +1,4 @@
-package import Shell
+import Shell
 
 /// The completion context at the cursor, derived from the preceding text.
 ///

@@ -1,4 +1,4 @@
-package import Shell
+import Shell
 
 /// Edits one line: consumes terminal bytes and returns actions.
 ///

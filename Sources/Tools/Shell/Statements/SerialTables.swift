@@ -1,14 +1,14 @@
 import DataModel
-import Driver
+package import Driver
 
 /// The tables with a `transactional_mode`. They ignore client timestamps, so writes apply in execution order.
-struct SerialTables: Sendable {
+package struct SerialTables: Sendable {
     /// The keyspaces that have such a table, by table name; nil if the schema could not be read.
     private let keyspaces: [String: Set<String>]?
 
-    static let unknown: SerialTables = SerialTables(keyspaces: nil)
+    package static let unknown: SerialTables = SerialTables(keyspaces: nil)
 
-    static func read(_ client: CQLSession) async throws -> SerialTables {
+    package static func read(_ client: CQLSession) async throws -> SerialTables {
         var keyspaces: [String: Set<String>] = [:]
         let result: QueryResult = try await client.query(
             "SELECT keyspace_name, table_name, extensions FROM system_schema.tables")
@@ -22,7 +22,7 @@ struct SerialTables: Sendable {
     }
 
     /// - Parameter keyspace: nil for any.
-    func mayContain(_ table: String, in keyspace: String?) -> Bool {
+    package func mayContain(_ table: String, in keyspace: String?) -> Bool {
         guard let keyspaces else { return true }
         return keyspaces[table].map { (own: Set<String>) in keyspace.map(own.contains) ?? true } ?? false
     }

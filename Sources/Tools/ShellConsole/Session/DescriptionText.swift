@@ -1,4 +1,5 @@
 import Driver
+import Shell
 
 /// The rows of a DESCRIBE, as cqlsh prints them.
 enum DescriptionText {

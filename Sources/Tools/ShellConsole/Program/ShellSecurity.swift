@@ -1,4 +1,5 @@
 package import Environment
+package import Shell
 
 /// The shell's TLS settings, from the `[ssl]` section of cqlshrc and from the command line.
 package struct ShellSecurity: Equatable, Sendable {

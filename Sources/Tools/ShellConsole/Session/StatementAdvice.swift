@@ -1,5 +1,6 @@
 import CQL
 import Primitives
+import Shell
 
 /// Advice that accompanies a server error: where a statement is wrong, and what was probably meant.
 package enum StatementAdvice {

@@ -1,39 +1,13 @@
 import CQL
 import DataModel
-import Driver
-
-/// Machine-readable results: CSV or JSON, with nothing else on standard output.
-extension ShellSession {
-    func showPlain(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, _ shown: inout ResultDisplayState
-    ) async throws {
-        var page: QueryResult = first
-        var next: QueryOptions = sent
-        if options.resultFormat == .csv { show(PlainRows.header(first.rows)) }
-        var losses: CopyLosses = CopyLosses(CopyOptions())
-        defer { for line in losses.warnings { terminal.writeError(line) } }
-        var hasBackslashes: Bool = false
-        defer { if hasBackslashes { terminal.writeError(PlainRows.backslashWarning.line) } }
-        while true {
-            let text: String =
-                options.resultFormat == .csv
-                ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas, losses: &losses)
-                : PlainRows.json(page.rows)
-            show(text)
-            if options.resultFormat == .csv, text.utf8.contains(CSVDialect().escape) { hasBackslashes = true }
-            guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { return }
-            next.pagingState = state
-            page = try await client.query(statement, options: next)
-            shown.add(page)
-        }
-    }
-}
+package import Driver
 
 /// Formats rows as CSV or JSON.
-enum PlainRows {
+package enum PlainRows {
     /// COPY FROM cannot tell two literal backslashes from an escaped one, so the export has to warn.
-    static let backslashWarning: CopyWarnings.Warning = CopyWarnings.Warning(
-        text: "the output contains backslashes. To keep them in COPY FROM", remedy: CopyWarnings.literalBackslashes)
+    package static let backslashWarning: String = CopyWarnings.Warning(
+        text: "the output contains backslashes. To keep them in COPY FROM", remedy: CopyWarnings.literalBackslashes
+    ).line
 
     /// Quotes are doubled, as RFC 4180 specifies and spreadsheets expect.
     private static let dialect: CSVDialect = {
@@ -42,13 +16,15 @@ enum PlainRows {
         return dialect
     }()
 
-    static func header(_ rows: ResultRows) -> String {
+    package static func containsBackslash(_ csv: String) -> Bool { csv.utf8.contains(CSVDialect().escape) }
+
+    package static func header(_ rows: ResultRows) -> String {
         var writer = CSVWriter(dialect)
         writer.write(rows.columns.map(\.name))
         return String(decoding: writer.take(), as: UTF8.self)
     }
 
-    static func csv(_ rows: ResultRows, escapesFormulas: Bool, losses: inout CopyLosses) -> String {
+    package static func csv(_ rows: ResultRows, escapesFormulas: Bool, losses: inout CopyLosses) -> String {
         var options = CopyOptions()
         options.escapesFormulas = escapesFormulas
         let values = CopyValues(options)
@@ -68,7 +44,7 @@ enum PlainRows {
         return String(decoding: writer.take(), as: UTF8.self)
     }
 
-    static func json(_ rows: ResultRows) -> String {
+    package static func json(_ rows: ResultRows) -> String {
         var text = ""
         for row in rows {
             var members: [String] = []

@@ -1,7 +1,8 @@
-import CQL
+package import CQL
 import Driver
 import Environment
 import Primitives
+import Shell
 
 /// Sends statements to the server and displays their results.
 extension ShellSession {
@@ -61,7 +62,7 @@ extension ShellSession {
     }
 
     /// The options for the next statement, including a strictly increasing timestamp.
-    var queryOptions: QueryOptions {
+    package var queryOptions: QueryOptions {
         var chosen = QueryOptions(consistency: settings.consistency)
         chosen.serialConsistency = settings.serialConsistency
         chosen.pageSize = settings.isPaging ? settings.pageSize : nil

@@ -1,6 +1,7 @@
 import CQL
 import Driver
 import Environment
+import Shell
 
 /// Reports statement errors, with advice for the user.
 extension ShellSession {

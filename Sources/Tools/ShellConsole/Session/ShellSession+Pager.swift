@@ -1,4 +1,5 @@
 import Environment
+import Shell
 
 /// Chooses between `$PAGER` and the built-in pager.
 extension ShellSession {

@@ -1,12 +1,14 @@
+import CQL
 import DataModel
-import Driver
+package import Driver
 package import Environment
 import Primitives
+package import Shell
 
 /// The state of a shell session: its connection, its settings and the destination of its output.
 ///
 /// Owned by the program or its interactive loop, which submits one entry at a time.
-package actor ShellSession {
+package actor ShellSession: CopySession {
     /// The outcome of a statement or command.
     package enum Outcome: Equatable, Sendable {
         case succeeded, failed, exit
@@ -38,14 +40,14 @@ package actor ShellSession {
     package nonisolated let options: ShellOptions
     let isInteractive: Bool
     let isColored: Bool
-    let terminal: any ShellTerminal
-    let files: any ShellFiles
-    let host: Host
+    package nonisolated let terminal: any ShellTerminal
+    package nonisolated let files: any ShellFiles
+    package nonisolated let host: Host
     /// What Ctrl-C cancels.
     package nonisolated let running: InterruptibleWork = InterruptibleWork()
     var settings: Settings
     var user: String?
-    var client: CQLSession? { didSet { schema = SchemaNames(client) } }
+    package var client: CQLSession? { didSet { schema = SchemaNames(client) } }
     var schema: SchemaNames = SchemaNames(nil) { didSet { serialTables = nil } }
     /// Fetched at a script's first write.
     var serialTables: SerialTables?
@@ -60,7 +62,7 @@ package actor ShellSession {
     /// The script statements in flight, oldest first.
     var inFlight: [StatementInFlight] = []
     var inFlightByteCount = 0
-    var timestamps = WriteTimestamps()
+    package var timestamps = WriteTimestamps()
     /// Standard input, shared by piped scripts and COPY FROM STDIN.
     package nonisolated let inputLines: InputLines
     private var inputRows: InputRows { InputRows(inputLines: inputLines) }
@@ -128,7 +130,7 @@ package actor ShellSession {
         let made = try await CQLSession.connect(
             toHost: options.hostName, port: options.port, options: wanted, host: host)
         do {
-            if let keyspace { _ = try await made.query("USE \(ShellSession.quotedName(keyspace))") }
+            if let keyspace { _ = try await made.query("USE \(CQLIdentifier.quoted(keyspace))") }
         } catch {
             made.close()
             throw error
@@ -171,7 +173,7 @@ package actor ShellSession {
             for entry in reader.append(line: line, end: lines.lineEnd) {
                 if await stops(atLine: entry.line, of: source) { return .failed }
                 let rows: [String] = lines.takeRows(of: entry)
-                guard await inputRows.submit(entry, rows: rows, source: source, in: self) else {
+                guard await submit(entry, rows: rows, source: source) else {
                     return errorCount == before ? .exit : .failed
                 }
                 reader.skip(lineCount: rows.count)
@@ -189,6 +191,20 @@ package actor ShellSession {
         }
         await finishStatements()
         return errorCount == before ? .succeeded : .failed
+    }
+
+    /// Executes an entry of a script. Its rows, if it has any, stand in for standard input.
+    private func submit(_ entry: ScriptReader.Entry, rows: [String], source: String) async -> Bool {
+        if rows.isEmpty { return await submit(entry, source: source) }
+        let (unread, wasInsideRows): ([UInt8], Bool) = (inputLines.takeRest(), inputLines.isInsideRows)
+        defer {
+            _ = inputLines.takeRest()
+            inputLines.put(unread)
+            inputLines.isInsideRows = wasInsideRows
+        }
+        inputLines.isInsideRows = false
+        inputLines.put(Array(rows.joined().utf8))
+        return await submit(entry, source: source)
     }
 
     /// Whether the user has interrupted the script. If so, reports the first line that was not executed.
@@ -269,7 +285,7 @@ package actor ShellSession {
     // MARK: Output
 
     /// Shows a result, or appends it to the CAPTURE file.
-    func show(_ text: String) {
+    package func show(_ text: String) {
         guard let capturePath else { return display(text) }
         do {
             try files.append(Array(text.utf8), to: capturePath)
@@ -298,17 +314,17 @@ package actor ShellSession {
     }
 
     /// Prints an informational line.
-    func printLine(_ text: String) {
+    package func printLine(_ text: String) {
         printText(text + "\n")
     }
 
     /// Prints information without a newline. With CSV or JSON output, it goes to standard error.
-    func printText(_ text: String) {
+    package func printText(_ text: String) {
         if options.resultFormat == .table { display(text) } else { terminal.writeError(text) }
     }
 
     /// Reports an error.
-    func reportError(_ text: String) {
+    package func reportError(_ text: String) {
         releaseHeldOutput()
         errorCount += 1
         if settings.stopsOnError { stoppingErrorCount += 1 }
@@ -324,7 +340,7 @@ package actor ShellSession {
         return painter
     }
 
-    static func quotedName(_ name: String) -> String {
-        CQLIdentifier.quoted(name)
-    }
+    package var readsStatementsFromInput: Bool { options.statements == nil && options.file == nil }
+    package var stopsOnError: Bool { settings.stopsOnError }
+    package var isOutputLost: Bool { capturePath == nil && terminal.isOutputLost }
 }

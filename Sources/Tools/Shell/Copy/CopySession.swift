@@ -1,11 +1,33 @@
-import CQL
+package import CQL
 import DataModel
-import Driver
-import Environment
+package import Driver
+package import Environment
+
+/// What COPY needs of the shell session in which it runs.
+package protocol CopySession: Actor {
+    var client: CQLSession? { get }
+    var host: Host { get }
+    var terminal: any ShellTerminal { get }
+    var files: any ShellFiles { get }
+    var inputLines: InputLines { get }
+    var queryOptions: QueryOptions { get }
+    var timestamps: WriteTimestamps { get set }
+    var errorCount: Int { get }
+    var stopsOnError: Bool { get }
+    /// Whether statements come from standard input, rather than from a file or the command line.
+    var readsStatementsFromInput: Bool { get }
+    /// Whether results go to standard output, and that can no longer be written.
+    var isOutputLost: Bool { get }
+
+    func show(_ text: String)
+    func printLine(_ text: String)
+    func printText(_ text: String)
+    func reportError(_ text: String)
+}
 
 /// COPY: finds the table and its columns, and starts the export, import or dry run.
-extension ShellSession {
-    func copy(_ command: CopyCommand, prefix: LevelPrefix?) async {
+extension CopySession {
+    package func copy(_ command: CopyCommand, prefix: LevelPrefix?) async {
         guard let client else { return reportError("not connected") }
         guard let keyspace = command.keyspace ?? client.keyspace else {
             return reportError("No keyspace specified and no current keyspace")
@@ -67,5 +89,10 @@ extension ShellSession {
                 isNonFrozenList: $0.type.hasPrefix("list<"), isStatic: $0.kind == "static")
         }
         return columns.sorted()
+    }
+
+    package func expanded(_ path: String) -> String {
+        guard path == "~" || path.hasPrefix("~/"), let home = terminal.environmentVariable("HOME") else { return path }
+        return home + path.dropFirst()
     }
 }

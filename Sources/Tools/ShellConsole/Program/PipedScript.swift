@@ -1,3 +1,5 @@
+import Shell
+
 /// A script on standard input.
 package enum PipedScript {
     /// Executes statements as they arrive through a pipe.

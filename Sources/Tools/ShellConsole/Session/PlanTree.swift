@@ -1,3 +1,5 @@
+import Shell
+
 /// The result of EXPLAIN for a narrow terminal: each step has its figures beside it and its detail below it.
 ///
 ///     Select

@@ -1,3 +1,5 @@
+import Shell
+
 /// Shows the output of one statement a screen at a time, and scrolls back and sideways.
 ///
 /// `write` returns once its text has been shown, so the next page of a result is fetched only when it is needed. The

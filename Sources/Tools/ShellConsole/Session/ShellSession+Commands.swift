@@ -3,6 +3,7 @@ import DataModel
 import Driver
 import Environment
 import Primitives
+import Shell
 
 /// The shell's own commands.
 extension ShellSession {
@@ -151,11 +152,6 @@ extension ShellSession {
 
     /// Bounds the nesting of SOURCE, for a file that sources itself.
     private static var sourceLimit: Int { 16 }
-
-    func expanded(_ path: String) -> String {
-        guard path == "~" || path.hasPrefix("~/"), let home = terminal.environmentVariable("HOME") else { return path }
-        return home + path.dropFirst()
-    }
 
     private func help(_ topics: [String]) {
         if let pages = HelpText.pages(topics) { return printLine(pages) }

@@ -112,7 +112,7 @@ private struct CopyRowWriter: Sendable {
 }
 
 /// COPY FROM: writes the rows of a file to a table, with many requests in flight.
-extension ShellSession {
+extension CopySession {
     private static var copyInFlightLimit: Int { 256 }
 
     /// Validates the files of a COPY, and sets the table's columns to their order.
@@ -225,14 +225,14 @@ extension ShellSession {
         var fault: (any Error)?
         do {
             while let fields = try await input.nextRow(for: source, &counts) {
-                let timestamp: Int64 = timestamps.next(wallMicroseconds: host.time.wallMicroseconds)
+                let timestamp: Int64 = timestamps.next(wallMicroseconds: writing.time.wallMicroseconds)
                 do throws(CopyValues.Fault) {
                     guard let full = batch.add(try source.row(fields, timestamp: timestamp)) else { continue }
                     waiting.append(send(full, writing, after: source.predecessor(of: full, in: waiting)))
                 } catch {
                     counts.reject(fields, error, at: input.location)
                 }
-                if waiting.count >= ShellSession.copyInFlightLimit {
+                if waiting.count >= Self.copyInFlightLimit {
                     await finish(waiting.removeFirst(), &counts, &progress)
                 }
                 if errorFile.isDue(counts) { await errorFile.write(counts.takeFailedRows(), in: self) }

@@ -3,6 +3,7 @@ import DataModel
 import Driver
 import Environment
 import Primitives
+import Shell
 
 /// Reads a tracing session from the server's tables and lays it out.
 struct TraceReader {

@@ -1,4 +1,5 @@
 import Environment
+import Shell
 
 extension ShellSession {
     /// Returns the completion candidates at the cursor.

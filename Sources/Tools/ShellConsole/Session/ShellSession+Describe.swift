@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Driver
+import Shell
 
 /// DESCRIBE: the server returns rows, which are printed as text.
 extension ShellSession {

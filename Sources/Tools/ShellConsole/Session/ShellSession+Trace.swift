@@ -2,6 +2,7 @@ import DataModel
 import Driver
 import Environment
 import Primitives
+import Shell
 
 /// Tracing sessions: waits until they are complete and displays them as a table.
 extension ShellSession {

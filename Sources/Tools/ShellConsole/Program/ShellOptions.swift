@@ -1,6 +1,7 @@
 package import CQL
 package import DataModel
 package import Primitives
+package import Shell
 
 /// The output format of results.
 package enum ResultFormat: Sendable {

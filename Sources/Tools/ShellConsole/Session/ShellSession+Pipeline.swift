@@ -1,6 +1,7 @@
 import CQL
 import Driver
 import Environment
+package import Shell
 import Synchronization
 
 /// A script statement that the server executes while the following ones are read.
