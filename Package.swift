@@ -73,7 +73,7 @@ let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
     "Distributed": ["Coordination", "AntiEntropy", "Views", "ChangeFeeds"],
-    "Execution": ["JavaInterpreter", "Query", "Definitions", "SSTableTools"],
+    "Execution": ["JavaRegex", "JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
         "AdminProtocol", "Archiving", "Backup", "NodeRuntime", "NodeCore", "NativeTransport", "NodeMetrics",
         "LiveImport",
@@ -175,14 +175,16 @@ let layers: [Target] = [
             "DataModel",
             "Primitives", logging,
         ], unoptimised),
+    // Java's regular expressions, on PCRE2.
+    layer("JavaRegex", imports: ["CPCRE2"]),
     // The bodies of user-defined functions.
-    layer("JavaInterpreter", imports: ["DataModel", "Primitives"]),
+    layer("JavaInterpreter", imports: ["JavaRegex", "DataModel", "Primitives"]),
     // Plans and executes statements.
     layer(
         "Query",
         imports: [
             "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CPCRE2",
-            "JavaInterpreter", "ChangeFeeds",
+            "JavaRegex", "JavaInterpreter", "ChangeFeeds",
         ]),
     // Schema, role and DESCRIBE statements.
     layer(

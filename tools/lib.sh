@@ -100,7 +100,7 @@ need_build_tools() {
 link_archives() {
     local name archive
     mkdir -p "$release_libraries"
-    for name in lz4 zstd z yaml crypt pcre2-8 utf8proc stemmer stdc++; do
+    for name in lz4 zstd z yaml crypt pcre2-8 pcre2-32 utf8proc stemmer stdc++; do
         archive=$(clang -print-file-name="lib$name.a")
         [ -e "$archive" ] || die "The static library lib$name.a is missing. Install the library's development package."
         ln -sf "$archive" "$release_libraries/"

@@ -8,6 +8,9 @@ import Testing
     @Test(arguments: [
         ("while (true) {}", "steps"), (#""a".repeat(40).matches("(a*)*b");"#, "steps"),
         (#""a".repeat(9000).indexOf("a".repeat(4000) + "b");"#, "steps"),
+        (#""a".repeat(9000).split("a{4000}b");"#, "steps"), (#""a".repeat(9000).split("a*b");"#, "steps"),
+        (#""a".repeat(45000).matches("(a|b)*");"#, "backtracking"),
+        (#""a".matches("(".repeat(48) + ")".repeat(48));"#, "nesting"),
         ("java.math.BigInteger.TEN.pow(1 << 30);", "steps"), ("java.math.BigDecimal.TEN.setScale(1 << 30);", "bits"),
         (#"String s = "a"; while (true) s += s;"#, "memory"), ("Object o = new long[999][999][999];", "memory"),
         ("Object o = null; while (true) o = new Object[] {o};", "memory"),
@@ -18,6 +21,11 @@ import Testing
         let result: String = outcome(
             "try { \(statements) } catch (Throwable e) {} finally { return null; }", context: context)
         #expect(result.split(separator: " ").contains(Substring(limit)), "\(result)")
+    }
+
+    @Test(arguments: [("(a|b)*", 400_000), (".{0,100000}", 80_000), ("(ab){0,70000}", 6), ("(?:(?:ab){50})*", 200_000)])
+    func aLongMatchFitsTheDefaultLimits(pattern: String, length: Int) {
+        #expect(outcome(#"return "" + "ab".repeat(\#(length / 2)).matches("\#(pattern)");"#) == "true")
     }
 
     @Test func cyclesAreCollectedAndLiveObjectsAreNot() {

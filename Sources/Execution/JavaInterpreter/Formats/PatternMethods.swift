@@ -1,3 +1,5 @@
+import JavaRegex
+
 /// `Pattern`, `Matcher`, and the methods of `String` that take a regular expression.
 enum PatternMethods {
     private static let checked: Native.Trait = .interprets { _ = try PatternObject($0, on: $1) }
@@ -56,6 +58,7 @@ enum PatternMethods {
 private final class MatcherObject: JavaObject {
     let pattern: PatternObject
     private let text: Text
+    private lazy var subject: SearchSubject = SearchSubject(text)
     private var groups: [Range<Int>?]?
     private var next: Int = 0
 
@@ -67,7 +70,7 @@ private final class MatcherObject: JavaObject {
     override var byteCount: Int { pattern.byteCount + 2 * text.count }
 
     func find(isWhole: Bool = false, _ call: Call) throws -> Bool {
-        groups = try pattern.search(text, from: isWhole ? 0 : next, isWhole: isWhole, on: call.machine)
+        groups = try pattern.search(subject, from: isWhole ? 0 : next, isWhole: isWhole, on: call.machine)
         guard let match = groups?[0] else { return false }
         next = match.upperBound + match.isEmpty.value
         return true

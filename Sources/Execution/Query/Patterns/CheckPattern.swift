@@ -1,4 +1,5 @@
 import CPCRE2
+import JavaRegex
 
 /// The regular expression of a CHECK constraint: Java's syntax, matched by PCRE2 within limits on steps and memory.
 ///
@@ -34,17 +35,6 @@ package final class CheckPattern: @unchecked Sendable {
     }
 
     deinit { pcre2_code_free_8(code) }
-
-    /// Whether PCRE2 knows a script of that name.
-    static func isScript(_ name: String) -> Bool {
-        var (failure, offset): (Int32, Int) = (0, 0)
-        let pattern = [UInt8]("\\p{sc=\(name)}".utf8)
-        guard let code = pcre2_compile_8(pattern, pattern.count, PCRE2_UTF, &failure, &offset, nil) else {
-            return false
-        }
-        pcre2_code_free_8(code)
-        return true
-    }
 
     /// Returns whether the entire value matches, or nil if matching exceeds a limit.
     func matches(_ value: [UInt8]) -> Bool? {

@@ -1,3 +1,5 @@
+import CPCRE2
+
 /// Character classes. PCRE2 has neither nested classes nor intersections, so these become lookaheads.
 extension JavaPattern {
     /// A set of code points: the union of both parts.
@@ -28,16 +30,19 @@ extension JavaPattern {
 
     /// Reads a class after its opening bracket.
     mutating func characterClass(depth: Int) throws(Malformed) -> CharacterClass {
-        guard depth < JavaPattern.maximumClassDepth else { throw Malformed() }
+        guard depth < JavaPattern.maximumClassDepth else { throw .syntax() }
         let isInverted: Bool = consume("^")
         var lookaheads: String = ""
         var isSubtracted: Bool = false
         var operand = CharacterClass()
         var isFirst: Bool = true
         while true {
-            guard let scalar = nextSignificant() else { throw Malformed() }
+            if isSubset, rest.first == "[" || rest.starts(with: ["&", "&"]) {
+                throw .unsupported("A nested or intersected class")
+            }
+            guard let scalar = nextSignificant() else { throw .syntax("Unexpected end") }
             let isEnd: Bool = scalar == "]" && !isFirst
-            let isDifference: Bool = scalar == "-" && !operand.isEmpty && rest.starts(with: ["-", "["])
+            let isDifference: Bool = !isSubset && scalar == "-" && !operand.isEmpty && rest.starts(with: ["-", "["])
             isFirst = false
             guard isEnd || isDifference || scalar == "&" && rest.first == "&" else {
                 operand.add(try member(scalar, depth: depth))
@@ -52,7 +57,7 @@ extension JavaPattern {
             rest.removeFirst()
             (operand, isSubtracted) = (CharacterClass(), isDifference)
         }
-        guard !operand.isEmpty else { throw Malformed() }
+        guard !operand.isEmpty else { throw .syntax() }
         return isInverted ? operand.inverted : operand
     }
 
@@ -61,14 +66,18 @@ extension JavaPattern {
             if let set = posixClass() { return set }
             return try characterClass(depth: depth + 1)
         }
+        if scalar == "\\" { try checkEscape() }
         if scalar == "\\", let set = try predefinedClass() { return set }
-        let first: UInt32 = scalar == "\\" ? try escapedCharacter() : scalar.value
+        let first: UInt32 = scalar == "\\" ? try escapedCharacter() : codePoint(scalar)
         let isRange: Bool =
-            ![["-", "]"], ["-", "["], ["-", "-", "["]].contains { rest.starts(with: $0) } && consume("-")
+            rest.first == "-" && !rest.starts(with: ["-", "]"]) && !rest.starts(with: ["-", "["])
+            && (isSubset || !rest.starts(with: ["-", "-", "["])) && consume("-")
         guard isRange else { return CharacterClass(members: range(first, first)) }
-        guard let end = nextSignificant() else { throw Malformed() }
-        let last: UInt32 = end == "\\" ? try escapedCharacter() : end.value
-        guard first <= last else { throw Malformed() }
+        guard let end = nextSignificant() else { throw .syntax("Unexpected end") }
+        if end == "\\" { try checkEscape() }
+        if end == "\\", try predefinedClass() != nil { throw .syntax("Illegal character range") }
+        let last: UInt32 = end == "\\" ? try escapedCharacter() : codePoint(end)
+        guard first <= last else { throw .syntax("Illegal character range") }
         return CharacterClass(members: range(first, last))
     }
 
@@ -99,6 +108,7 @@ extension JavaPattern {
     mutating func predefinedClass() throws(Malformed) -> CharacterClass? {
         guard let letter = rest.first, "dDsSwWhHvVpP".unicodeScalars.contains(letter) else { return nil }
         rest.removeFirst()
+        if isSubset, let members = JavaPattern.complements[letter] { return CharacterClass(members: members) }
         let set: CharacterClass?
         switch letter {
         case "d", "D": set = posix("digit", isUnicode: flags.hasUnicodeClasses)
@@ -108,7 +118,7 @@ extension JavaPattern {
         case "v", "V": set = CharacterClass(members: #"\v"#)
         default: set = property(consume("{") ? try text(until: "}") : rest.popFirst().map { String($0) } ?? "")
         }
-        guard let set else { throw Malformed() }
+        guard let set else { throw .syntax() }
         return letter < "a" ? set.inverted : set
     }
 
@@ -134,8 +144,25 @@ extension JavaPattern {
         if flags.ignoresCase, ["lowercase", "uppercase"].contains(name) { name = "cased" }
         if let members = JavaPattern.compositeProperties[name] { return CharacterClass(members: members) }
         // A script's name alone would also match code points that the script only shares with others.
-        return CharacterClass(members: CheckPattern.isScript(name) ? "\\p{sc=\(name)}" : "\\p{\(name)}")
+        return CharacterClass(members: JavaPattern.isScript(name) ? "\\p{sc=\(name)}" : "\\p{\(name)}")
     }
+
+    /// Whether PCRE2 knows a script of that name.
+    private static func isScript(_ name: String) -> Bool {
+        var (failure, offset): (Int32, Int) = (0, 0)
+        let pattern = [UInt8]("\\p{sc=\(name)}".utf8)
+        guard let code = pcre2_compile_8(pattern, pattern.count, PCRE2_UTF, &failure, &offset, nil) else {
+            return false
+        }
+        pcre2_code_free_8(code)
+        return true
+    }
+
+    /// As ranges, these keep a class such as `[\s\S]` in one pair of brackets, which PCRE2 repeats without memory.
+    private static let complements: [Unicode.Scalar: String] = [
+        "D": #"\x00-/\x3a-\x{10ffff}"#, "S": #"\x00-\x08\x0e-\x1f!-\x{10ffff}"#,
+        "W": #"\x00-/\x3a-@\x5b-\x5e`\x7b-\x{10ffff}"#,
+    ]
 
     private static let posixClasses: [String: (ascii: String, unicode: String)] = [
         "lower": ("a-z", #"\p{Lowercase}"#), "upper": ("A-Z", #"\p{Uppercase}"#), "cased": ("a-zA-Z", #"\p{Cased}"#),

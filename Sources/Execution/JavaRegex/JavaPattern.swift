@@ -3,7 +3,9 @@
 /// The two differ in line terminators, case-insensitive matching, nested classes and the names of properties. Only
 /// constructs that the translation knows reach PCRE2. A few that Java lacks are accepted because existing schemas can have
 /// them: `[[:alpha:]]`, `[a-z--[b]]`, `\u{…}`, `\p{Letter}`, `{,n}`, `(?P<name>…)` and `(?#…)`.
-struct JavaPattern {
+///
+/// User-defined functions accept only a subset of Java's syntax; see `SearchTranslation`.
+package struct JavaPattern {
     struct Flags {
         var ignoresCase: Bool = false
         var hasUnicodeCase: Bool = false
@@ -17,29 +19,38 @@ struct JavaPattern {
         var ignoresASCIICase: Bool { ignoresCase && !hasUnicodeCase }
     }
 
-    struct Malformed: Error {}
+    package enum Malformed: Error {
+        case syntax(String = "Illegal construct")
+        /// The construct is valid in Java, but not in the subset that user-defined functions accept.
+        case unsupported(String)
+        case tooDeep
+        case tooLarge
+    }
 
-    static let backReferenceCallout: UInt32 = 1
+    package static let backReferenceCallout: UInt32 = 1
     /// PCRE2 compiles nothing that is longer.
     private static let maximumByteCount: Int = 1 << 16
     private static let wordCharacter: String = #"[\p{L}\p{Nd}\p{Mn}_]"#
 
-    private(set) var hasBackReference: Bool = false
+    package private(set) var hasBackReference: Bool = false
     /// The largest `n` of a repetition `{n}` or `{n,m}`.
-    private(set) var largestMinimumCount: Int = 0
+    package private(set) var largestMinimumCount: Int = 0
     private(set) var flags: Flags = Flags()
     /// The unread input.
     var rest: ArraySlice<Unicode.Scalar>
+    /// The whole input, if only the subset is accepted. An unpaired surrogate is U+FFFD in `rest`.
+    private var subsetCodePoints: [UInt32]?
     /// The flags outside each open group.
     private var outerFlags: [Flags] = []
     private var groupCount: Int = 0
     /// The translation so far: atoms, repetitions, bars and parentheses.
     private var items: [String] = []
 
-    var translated: String { items.joined() }
+    package var translated: String { items.joined() }
+    var isSubset: Bool { subsetCodePoints != nil }
 
     /// Nil if the text is malformed. PCRE2 finds further errors.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         guard text.utf8.count <= JavaPattern.maximumByteCount else { return nil }
         self.rest = JavaPattern.unquoted(text)[...]
         do throws(Malformed) {
@@ -49,6 +60,13 @@ struct JavaPattern {
             }
         } catch { return nil }
         guard outerFlags.isEmpty else { return nil }
+    }
+
+    /// Prepares to read the subset of the syntax that `SearchTranslation` accepts.
+    init(subset codePoints: [UInt32], ignoresCase: Bool) {
+        self.rest = codePoints.map { Unicode.Scalar($0) ?? "\u{FFFD}" }[...]
+        self.subsetCodePoints = codePoints
+        flags.ignoresCase = consume("(?i)") || ignoresCase
     }
 
     /// Replaces what is between `\Q` and `\E` with escapes.
@@ -72,13 +90,13 @@ struct JavaPattern {
 
     // MARK: Items
 
-    private mutating func item(_ scalar: Unicode.Scalar) throws(Malformed) -> String {
+    mutating func item(_ scalar: Unicode.Scalar) throws(Malformed) -> String {
         switch scalar {
         case "\\": return try escape()
         case "[": return try characterClass(depth: 0).pattern
         case "(": return try group()
         case ")":
-            guard let outer = outerFlags.popLast() else { throw Malformed() }
+            guard let outer = outerFlags.popLast() else { throw .syntax() }
             flags = outer
             return ")"
         case "|": return "|"
@@ -89,7 +107,7 @@ struct JavaPattern {
         case "{":
             guard let counts = counts() else { return literal(scalar.value) }
             return try repetition(counts)
-        default: return literal(scalar.value)
+        default: return literal(codePoint(scalar))
         }
     }
 
@@ -109,7 +127,7 @@ struct JavaPattern {
     private mutating func repetition(_ counts: String) throws(Malformed) -> String {
         // After a parenthesis, PCRE2 would read `*` and `?` as the start of another construct.
         items.removeLast(items.reversed().prefix(while: \.isEmpty).count)
-        guard let last = items.last, last != "(" else { throw Malformed() }
+        guard let last = items.last, last != "(" else { throw .syntax() }
         if last != ")" { items[items.count - 1] = "(?C)" + last }
         return counts + (consume("?") ? "?" : consume("+") ? "+" : "") + "(?C)"
     }
@@ -146,7 +164,7 @@ struct JavaPattern {
         try readFlags()
         let letterCase: String = flags.ignoresCase && flags.hasUnicodeCase ? "(?i" : "(?-i"
         if consume(":") { return letterCase + ":" }
-        guard consume(")") else { throw Malformed() }
+        guard consume(")") else { throw .syntax() }
         outerFlags.removeLast()
         return letterCase + ")"
     }
@@ -163,7 +181,7 @@ struct JavaPattern {
             case "s": flags.dotMatchesAll = isOn
             case "d": flags.hasUnixLines = isOn
             case "x": flags.allowsComments = isOn
-            default: throw Malformed()
+            default: throw .syntax()
             }
         }
     }
@@ -171,6 +189,7 @@ struct JavaPattern {
     // MARK: Escapes
 
     private mutating func escape() throws(Malformed) -> String {
+        try checkEscape()
         if let set = try predefinedClass() { return set.pattern }
         let word: String = JavaPattern.wordCharacter
         if consume("b") { return "(?:(?<=\(word))(?!\(word))|(?<!\(word))(?=\(word)))" }
@@ -198,7 +217,7 @@ struct JavaPattern {
     /// Reads an escape that stands for one code point, after its backslash.
     mutating func escapedCharacter() throws(Malformed) -> UInt32 {
         if consume("x{") || consume("u{") { return try JavaPattern.number(try text(until: "}"), radix: 16) }
-        guard let scalar = rest.popFirst() else { throw Malformed() }
+        guard let scalar = rest.popFirst() else { throw .syntax() }
         switch scalar {
         case "a": return 0x07
         case "e": return 0x1B
@@ -207,7 +226,7 @@ struct JavaPattern {
         case "r": return 0x0D
         case "t": return 0x09
         case "c":
-            guard let letter = rest.popFirst() else { throw Malformed() }
+            guard let letter = rest.popFirst() else { throw .syntax() }
             return letter.value ^ 0x40
         case "0":
             let limit: Int = rest.first.map { $0 <= "3" } == true ? 3 : 2
@@ -218,14 +237,33 @@ struct JavaPattern {
             let high: UInt32 = try digits(4, radix: 16)
             guard (0xD800...0xDBFF).contains(high), consume("\\u") else { return high }
             let low: UInt32 = try digits(4, radix: 16)
-            guard (0xDC00...0xDFFF).contains(low) else { throw Malformed() }
+            guard (0xDC00...0xDFFF).contains(low) else { throw .syntax() }
             return 0x10000 + (high - 0xD800) << 10 + (low - 0xDC00)
-        case "a"..."z", "A"..."Z", "1"..."9": throw Malformed()
-        default: return scalar.value
+        case "a"..."z", "A"..."Z", "1"..."9": throw .syntax()
+        default: return codePoint(scalar)
         }
     }
 
+    /// Throws if the escape after a backslash is not in the subset, and only that is accepted.
+    func checkEscape() throws(Malformed) {
+        guard isSubset else { return }
+        guard let letter = rest.first else { throw .syntax("Unexpected end") }
+        guard letter != "_", JavaPattern.isName(String(letter)), !"dDsSwWtnfr".unicodeScalars.contains(letter) else {
+            return
+        }
+        var reader: JavaPattern = self
+        reader.rest.removeFirst()
+        guard letter == "x" || letter == "u", let value = try? reader.digits(letter == "x" ? 2 : 4, radix: 16),
+            Unicode.Scalar(value) != nil
+        else { throw .unsupported("The escape \\\(letter)") }
+    }
+
     // MARK: Reading
+
+    /// The code point of the scalar that was read last.
+    func codePoint(_ scalar: Unicode.Scalar) -> UInt32 {
+        subsetCodePoints?.dropLast(rest.count).last ?? scalar.value
+    }
 
     /// Reads the next code point that is not part of a comment or, where comments are allowed, white space.
     mutating func nextSignificant() -> Unicode.Scalar? {
@@ -255,13 +293,13 @@ struct JavaPattern {
 
     mutating func text(until end: Unicode.Scalar) throws(Malformed) -> String {
         let text: String = consume { $0 != end }
-        guard rest.popFirst() != nil else { throw Malformed() }
+        guard rest.popFirst() != nil else { throw .syntax() }
         return text
     }
 
     private mutating func name(until end: Unicode.Scalar) throws(Malformed) -> String {
         let name: String = try text(until: end)
-        guard JavaPattern.isName(name) else { throw Malformed() }
+        guard JavaPattern.isName(name) else { throw .syntax() }
         return name
     }
 
@@ -272,13 +310,13 @@ struct JavaPattern {
     }
 
     private mutating func digits(_ count: Int, radix: Int) throws(Malformed) -> UInt32 {
-        guard rest.count >= count else { throw Malformed() }
+        guard rest.count >= count else { throw .syntax() }
         defer { rest.removeFirst(count) }
         return try JavaPattern.number(String(String.UnicodeScalarView(rest.prefix(count))), radix: radix)
     }
 
     private static func number(_ digits: String, radix: Int) throws(Malformed) -> UInt32 {
-        guard isName(digits), let number = UInt32(digits, radix: radix) else { throw Malformed() }
+        guard isName(digits), let number = UInt32(digits, radix: radix) else { throw .syntax() }
         return number
     }
 }
