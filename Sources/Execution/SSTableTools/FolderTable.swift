@@ -103,21 +103,21 @@ package struct FolderTable: Sendable {
         in folder: SSTableFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, types: [CQLType] = [],
         namesKeyspace: Bool = false, on disk: any Disk
     ) async throws -> [FolderTable] {
-        let place = CassandraFolderName(folder.path)
+        let folderName = CassandraFolderName(folder.path)
         var files: [CassandraSSTable] = []
         for path in folder.cassandra { files.append(try await CassandraSSTable(path, disk: disk)) }
         var text: SchemaText? = schema
         if text == nil, let path = folder.schemaPath {
             text = try SchemaText(
-                try await disk.text(of: path), path: path, keyspace: place?.keyspace,
+                try await disk.text(of: path), path: path, keyspace: folderName?.keyspace,
                 columnTypes: folder.martlet.isEmpty ? types + files.flatMap(\.header.types) : [])
         }
-        if namesKeyspace, let place { text?.keepComments(about: place) }
+        if namesKeyspace, let folderName { text?.keepComments(about: folderName) }
         var tables: [FolderTable] = []
-        if !folder.cassandra.isEmpty { tables.append(try cassandra(folder, place, text, files)) }
+        if !folder.cassandra.isEmpty { tables.append(try cassandra(folder, folderName, text, files)) }
         if !folder.martlet.isEmpty { tables += try await martletTables(folder, text, fallback, disk) }
         // Return an empty table if the schema file creates one. That of a materialized view does not.
-        if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
+        if folder.isEmpty, let definition = text?.table(of: folderName), !FolderSearch.isSystem(definition.keyspace) {
             tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
         }
         for index in tables.indices {
@@ -131,14 +131,15 @@ package struct FolderTable: Sendable {
     }
 
     private static func cassandra(
-        _ folder: SSTableFolder, _ place: CassandraFolderName?, _ text: SchemaText?, _ files: [CassandraSSTable]
+        _ folder: SSTableFolder, _ folderName: CassandraFolderName?, _ text: SchemaText?, _ files: [CassandraSSTable]
     ) throws -> FolderTable {
-        let known: TableDefinition? = text?.table(of: place, headers: files.map(\.header))
-        let id: UUID = place.flatMap { UUID(text: $0.id.dashed) } ?? UUID(high: 0, low: 0)
+        let known: TableDefinition? = text?.table(of: folderName, headers: files.map(\.header))
+        let id: UUID = folderName.flatMap { UUID(text: $0.id.dashed) } ?? UUID(high: 0, low: 0)
         let definition: TableDefinition? =
             known
             ?? SchemaInference.definition(
-                keyspace: place?.keyspace ?? "", name: place?.table ?? "", id: id, headers: files.map(\.header))
+                keyspace: folderName?.keyspace ?? "", name: folderName?.table ?? "", id: id,
+                headers: files.map(\.header))
         guard let definition else {
             throw SSTableToolError(
                 "The SSTables in \(folder.path) belong to different tables: put each table's SSTables in a separate directory."
@@ -194,8 +195,8 @@ extension String {
     /// These hexadecimal digits with the dashes of a UUID.
     fileprivate var dashed: String {
         var text = ""
-        for (place, digit) in enumerated() {
-            if [8, 12, 16, 20].contains(place) { text.append("-") }
+        for (offset, digit) in enumerated() {
+            if [8, 12, 16, 20].contains(offset) { text.append("-") }
             text.append(digit)
         }
         return text

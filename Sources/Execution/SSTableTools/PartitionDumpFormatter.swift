@@ -167,11 +167,11 @@ package struct PartitionDumpFormatter {
         case .map(let key, let value, _): return (try decoded(key), value)
         case .list(let element, _): return ("\"\(path.span.bytes.hexadecimal)\"", element)
         case .userDefined(let fields, _):
-            let place: Int = path.reduce(0) { $0 << 8 & 0xFFFF | Int($1) }
-            guard fields.fieldNames.indices.contains(place) else {
+            let fieldIndex: Int = path.reduce(0) { $0 << 8 & 0xFFFF | Int($1) }
+            guard fields.fieldNames.indices.contains(fieldIndex) else {
                 throw .invalid(offset: 0, what: "a field that the type does not have")
             }
-            return (JSONValue.quoted(fields.fieldNames[place]), fields.fieldTypes[place])
+            return (JSONValue.quoted(fields.fieldNames[fieldIndex]), fields.fieldTypes[fieldIndex])
         default: throw .invalid(offset: 0, what: "an element of a column that has none")
         }
     }

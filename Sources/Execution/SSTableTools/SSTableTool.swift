@@ -111,10 +111,10 @@ package struct SSTableTool: Sendable {
     }
 
     private func read(
-        _ file: TableFile, _ table: FolderTable, _ take: (PartitionPiece) throws -> Void
+        _ file: TableFile, _ table: FolderTable, _ receive: (PartitionPiece) throws -> Void
     ) async throws {
         let source: any PieceSource = try await file.source(table.definition, droppedAt: table.droppedAt)
-        do { while let piece = try await source.next() { try take(piece) } } catch {
+        do { while let piece = try await source.next() { try receive(piece) } } catch {
             await source.close()
             throw error
         }

@@ -227,7 +227,7 @@ package struct SchemaText {
     ///
     /// - Parameter headers: those of the directory's Cassandra SSTables. A table from a comment must match them all.
     package func table(of folder: CassandraFolderName?, headers: [SerializationHeader] = []) -> TableDefinition? {
-        let fitting: [TableDefinition] = commentedTables.filter { table in
+        let candidates: [TableDefinition] = commentedTables.filter { table in
             let isNamed: Bool = folder.map { $0.hasID(of: table) || $0.table == table.name } ?? self.tables.isEmpty
             return isNamed
                 && headers.allSatisfy { header in
@@ -236,7 +236,7 @@ package struct SchemaText {
                         && (try? TableTranslation(table, from: header)) != nil
                 }
         }
-        let tables: [TableDefinition] = self.tables + fitting
+        let tables: [TableDefinition] = self.tables + candidates
         if let folder {
             if let same = tables.first(where: folder.hasID) { return same }
             // Several keyspaces may have a table of this name.

@@ -70,13 +70,13 @@ package struct TableImport: Sendable {
     private static let batchCount = 256
 
     package init(
-        to target: any ImportTarget, from disk: any Disk, nowSeconds: Int64, into wanted: TableDefinition? = nil,
+        to target: any ImportTarget, from disk: any Disk, nowSeconds: Int64, into targetTable: TableDefinition? = nil,
         verifies: Bool = true, progress: Progress = Progress()
     ) {
         self.target = target
         self.disk = disk
         self.nowSeconds = nowSeconds
-        self.targetTable = wanted
+        self.targetTable = targetTable
         self.verifies = verifies
         self.progress = progress
     }
@@ -136,8 +136,8 @@ package struct TableImport: Sendable {
     private func open(_ folder: SSTableFolder) async throws -> [FolderTable] {
         var existing: TableDefinition? = targetTable
         var namesKeyspace: Bool = false
-        if existing == nil, let place = CassandraFolderName(folder.path), let keyspace = place.keyspace {
-            existing = try target.table(keyspace, place.table)
+        if existing == nil, let folderName = CassandraFolderName(folder.path), let keyspace = folderName.keyspace {
+            existing = try target.table(keyspace, folderName.table)
             namesKeyspace = try target.hasKeyspace(keyspace)
         }
         return try await FolderTable.tables(
@@ -222,23 +222,25 @@ package struct TableImport: Sendable {
     private func requireMatch(of found: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws
     {
         let table: TableDefinition = found.definition
-        guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
-            CassandraFolderName(path) != place, !place.hasID(of: table)
+        guard !folder.cassandra.isEmpty, let folderName = CassandraFolderName(folder.path),
+            let path = folder.schemaPath,
+            CassandraFolderName(path) != folderName, !folderName.hasID(of: table)
         else { return }
         // The parent directory may be named after a node instead.
-        let keyspace: String = place.keyspace ?? table.keyspace
-        guard try place.table != table.name || keyspace != table.keyspace && target.hasKeyspace(keyspace) else {
+        let keyspace: String = folderName.keyspace ?? table.keyspace
+        guard try folderName.table != table.name || keyspace != table.keyspace && target.hasKeyspace(keyspace) else {
             return
         }
         // The names differ only if the file has a single table, which then applies to every directory.
-        let isRenamed: Bool = place.table != table.name
+        let isRenamed: Bool = folderName.table != table.name
         let merges: Bool = folders.contains {
             guard $0.schemaPath == path, let other = CassandraFolderName($0.path) else { return false }
-            return other.table == place.table ? other.keyspace != place.keyspace && other.id != place.id : isRenamed
+            return other.table == folderName.table
+                ? other.keyspace != folderName.keyspace && other.id != folderName.id : isRenamed
         }
         guard merges || isRenamed && found.mayBeView else { return }
         throw SSTableToolError(
-            "\(path) does not create the table \(keyspace).\(place.table). Move its directory away if it is a materialized "
+            "\(path) does not create the table \(keyspace).\(folderName.table). Move its directory away if it is a materialized "
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")
     }
 
@@ -267,9 +269,10 @@ package struct TableImport: Sendable {
 
     // MARK: Files
 
-    /// Reads an entire SSTable and passes each piece to `take`.
+    /// Reads an entire SSTable and passes each piece to `receive`.
     private func read(
-        _ file: TableFile, _ table: TableDefinition, _ found: FolderTable, _ take: (PartitionPiece) async throws -> Void
+        _ file: TableFile, _ table: TableDefinition, _ folderTable: FolderTable,
+        _ receive: (PartitionPiece) async throws -> Void
     ) async throws {
         if case .martlet(let own) = file, own.statistics.tableID != table.id {
             throw SSTableToolError(
@@ -277,12 +280,12 @@ package struct TableImport: Sendable {
                     + "id \(table.id). Drop that table, or import the SSTables into another cluster.")
         }
         let source: any PieceSource = try await file.source(
-            table, droppedAt: found.droppedAt, importedSeconds: nowSeconds)
+            table, droppedAt: folderTable.droppedAt, importedSeconds: nowSeconds)
         do {
             while let piece = try await source.next() {
                 if progress.isStopRequested() { throw CancellationError() }
                 progress.count(source.offset, source.byteCount)
-                try await take(piece)
+                try await receive(piece)
             }
         } catch {
             await source.close()

@@ -115,7 +115,7 @@ package struct AdminClient: Sendable {
     ) async throws(AdminClientError) -> OperationReport {
         let last = LastReport()
         let outcome: AdminExchange.Outcome = try await exchange(
-            request("POST", path, query), patience: .seconds(30)
+            request("POST", path, query), idleTimeout: .seconds(30)
         ) {
             guard let report = try? OperationReport(json: $0) else { return true }
             last.update(report)
@@ -160,7 +160,7 @@ package struct AdminClient: Sendable {
     private func requestJSON(
         _ method: String, _ path: String, _ query: [HTTPRequest.Parameter]
     ) async throws(AdminClientError) -> JSONValue {
-        try decodeResponse(try await exchange(request(method, path, query), patience: timeout, hear: nil))
+        try decodeResponse(try await exchange(request(method, path, query), idleTimeout: timeout, onLine: nil))
     }
 
     /// Posts JSON to any HTTP server, and returns the response regardless of its status.
@@ -172,7 +172,7 @@ package struct AdminClient: Sendable {
         message.body = body
         // Proxies route by the name in the URI (RFC 9110, section 7.2).
         let authority: String = name.contains(":") ? "[\(name)]:\(port)" : "\(name):\(port)"
-        switch try await exchange(message, authority: authority, patience: timeout, hear: nil) {
+        switch try await exchange(message, authority: authority, idleTimeout: timeout, onLine: nil) {
         case .response(let response): return response
         case .timedOut: throw .timedOut(host: name, port: port)
         default: throw .notAdmin(host: name, port: port, reason: "The response is not valid HTTP.")
@@ -181,18 +181,20 @@ package struct AdminClient: Sendable {
 
     /// - Parameters:
     ///   - authority: the Host header, or nil to use the address, which an admin port without passwords requires.
-    ///   - patience: the maximum time without any data from the node.
-    ///   - hear: called with each line of a streamed response, and returns whether to continue. Nil for other
+    ///   - idleTimeout: the maximum time without any data from the node.
+    ///   - onLine: called with each line of a streamed response, and returns whether to continue. Nil for other
     ///     responses.
     private func exchange(
-        _ request: HTTPRequest, authority: String? = nil, patience: Duration, hear: (@Sendable (JSONValue) -> Bool)?
+        _ request: HTTPRequest, authority: String? = nil, idleTimeout: Duration,
+        onLine: (@Sendable (JSONValue) -> Bool)?
     ) async throws(AdminClientError) -> AdminExchange.Outcome {
         var failure: AdminClientError = .unknownHost(name)
         // A name may resolve to both IPv4 and IPv6 addresses while the node listens on only one of them.
         for address in try await addresses() {
             let loop: any Loop = host.loops[0]
             let conversation = AdminExchange(
-                request.bytes(authority: authority ?? address.description), on: loop, patience: patience, hear: hear)
+                request.bytes(authority: authority ?? address.description), on: loop, idleTimeout: idleTimeout,
+                onLine: onLine)
             do throws(AdminClientError) {
                 try await connect(conversation, to: address, on: loop)
             } catch {

@@ -9,7 +9,7 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     enum Outcome: Sendable {
         /// A complete response.
         case response(HTTPResponse)
-        /// A streamed response has ended. Its lines were passed to `hear`.
+        /// A streamed response has ended. Its lines were passed to `onLine`.
         case ended
         case timedOut
         case noResponse
@@ -32,12 +32,12 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     private static let lineLimit = 64 << 20
 
     init(
-        _ request: [UInt8], on loop: any Loop, patience: Duration, hear: (@Sendable (JSONValue) -> Bool)?
+        _ request: [UInt8], on loop: any Loop, idleTimeout: Duration, onLine: (@Sendable (JSONValue) -> Bool)?
     ) {
         self.request = request
         self.loop = loop
-        self.idleTimeout = patience
-        self.onLine = hear
+        self.idleTimeout = idleTimeout
+        self.onLine = onLine
     }
 
     func wait(_ continuation: UnsafeContinuation<Outcome, Never>) {

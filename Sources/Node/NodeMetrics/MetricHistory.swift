@@ -58,8 +58,8 @@ package struct MetricHistory: Sendable, Equatable {
             aligned.seconds -= sample.seconds % tier.stepSeconds
             if index == 0 { latest = aligned }
             // Usually the newest interval, but a clock that was set back passes through earlier ones again.
-            if let place: Int = series[index].lastIndex(where: { $0.seconds == aligned.seconds }) {
-                aligned.add(series[index].remove(at: place))
+            if let sampleIndex: Int = series[index].lastIndex(where: { $0.seconds == aligned.seconds }) {
+                aligned.add(series[index].remove(at: sampleIndex))
             }
             if series[index].count == tier.capacity { series[index].removeFirst() }
             series[index].append(aligned)

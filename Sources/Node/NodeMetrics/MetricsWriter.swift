@@ -200,14 +200,14 @@ package struct MetricsWriter: ~Copyable {
     private mutating func append(_ value: UInt64, places: Int = 0) {
         if value < 10, places < 2 { return part.write(UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: value)) }
         var digits = InlineArray<20, UInt8>(repeating: 0)
-        var place = 20
+        var start = 20
         var rest: UInt64 = value
         repeat {
-            place -= 1
-            digits[place] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
+            start -= 1
+            digits[start] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
             rest /= 10
-        } while rest > 0 || 20 - place < places
-        part.write(digits.span.bytes.extracting(place..<20))
+        } while rest > 0 || 20 - start < places
+        part.write(digits.span.bytes.extracting(start..<20))
     }
 
     private mutating func append(seconds nanoseconds: UInt64) {

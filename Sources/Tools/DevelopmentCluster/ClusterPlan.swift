@@ -92,8 +92,8 @@ package struct ClusterPlan: Report {
         }
         let sizes: [DatacenterSize] = datacenters
         let name: String = datacenter ?? sizes.min { $0.count < $1.count }?.name ?? ClusterPlan.defaultDatacenter
-        let place: Int = sizes.first { $0.name == name }?.count ?? 0
-        let node = Node(number: nextNumber, datacenter: name, rack: "r\(place % ClusterPlan.rackCount + 1)")
+        let existingCount: Int = sizes.first { $0.name == name }?.count ?? 0
+        let node = Node(number: nextNumber, datacenter: name, rack: "r\(existingCount % ClusterPlan.rackCount + 1)")
         nodes.append(node)
         nextNumber += 1
         return node
@@ -114,8 +114,8 @@ package struct ClusterPlan: Report {
     package var datacenters: [DatacenterSize] {
         var sizes: [DatacenterSize] = []
         for node in nodes {
-            if let place = sizes.firstIndex(where: { $0.name == node.datacenter }) {
-                sizes[place].count += 1
+            if let sizeIndex = sizes.firstIndex(where: { $0.name == node.datacenter }) {
+                sizes[sizeIndex].count += 1
             } else {
                 sizes.append(DatacenterSize(name: node.datacenter, count: 1))
             }

@@ -13,10 +13,10 @@ extension LocalCluster {
     ///
     /// - Throws: if that cannot be determined.
     func runningProcess(of node: ClusterPlan.Node) async throws(ClusterFailure) -> NodeProcess? {
-        let place: NodeFolder = nodeFolder(node)
+        let nodeDirectory: NodeFolder = nodeFolder(node)
         // The PID may have been reused since it was recorded.
-        guard let number = await place.recordedProcessID(), let name = dataDirectory(of: number),
-            try await place.hasData(at: name, mark: host.entropy.next())
+        guard let number = await nodeDirectory.recordedProcessID(), let name = dataDirectory(of: number),
+            try await nodeDirectory.hasData(at: name, mark: host.entropy.next())
         else { return nil }
         return NodeProcess(processID: number, dataDirectory: name)
     }
@@ -27,8 +27,8 @@ extension LocalCluster {
     }
 
     /// Waits for a process to exit and then removes its PID file. Returns false on timeout.
-    func awaitExit(_ node: ClusterPlan.Node, _ process: NodeProcess, within patience: Duration) async -> Bool {
-        let ended: Bool = await waitUntil(within: patience) {
+    func awaitExit(_ node: ClusterPlan.Node, _ process: NodeProcess, within timeout: Duration) async -> Bool {
+        let ended: Bool = await waitUntil(within: timeout) {
             // An exiting process no longer shows its arguments, but still holds its ports.
             processes.hasExited(process.processID)
                 || processes.commandLine(of: process.processID) != nil && !runs(process)
@@ -40,14 +40,14 @@ extension LocalCluster {
     /// Throws if an unknown process uses a node's data, for example because the directory was renamed while the node
     /// was running.
     func checkUnused(_ node: ClusterPlan.Node) async throws(ClusterFailure) {
-        let place: NodeFolder = nodeFolder(node)
+        let nodeDirectory: NodeFolder = nodeFolder(node)
         // A killed process may appear to have exited before it releases its files. Errors are ignored while polling;
         // the final check throws them.
-        if await waitUntil(within: timeouts.kill, { (try? await place.isInUse()) == false }) { return }
-        guard try await place.isInUse() else { return }
-        let number: String = await place.recordedProcessID().map { ", perhaps \($0)" } ?? ""
+        if await waitUntil(within: timeouts.kill, { (try? await nodeDirectory.isInUse()) == false }) { return }
+        guard try await nodeDirectory.isInUse() else { return }
+        let number: String = await nodeDirectory.recordedProcessID().map { ", perhaps \($0)" } ?? ""
         throw ClusterFailure(
-            "Node \(node.number) was not removed: \(place.dataDirectory) is in use by another process\(number). "
+            "Node \(node.number) was not removed: \(nodeDirectory.dataDirectory) is in use by another process\(number). "
                 + "Stop that process first.")
     }
 

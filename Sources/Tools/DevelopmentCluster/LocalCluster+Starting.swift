@@ -18,15 +18,15 @@ extension LocalCluster {
         try await checkPorts(of: nodes, plan)
         var started: [StartedNode] = []
         for node in nodes {
-            let place: NodeFolder = nodeFolder(node)
-            try await place.create()
-            let logStart: Int = await place.logByteCount()
-            var arguments: [String] = plan.arguments(of: node, dataDirectory: place.dataDirectory)
+            let nodeDirectory: NodeFolder = nodeFolder(node)
+            try await nodeDirectory.create()
+            let logStart: Int = await nodeDirectory.logByteCount()
+            var arguments: [String] = plan.arguments(of: node, dataDirectory: nodeDirectory.dataDirectory)
             if replaces { arguments += ["--set", "replace_address_first_boot=\(node.address)"] }
-            let number: Int32 = try processes.start(arguments, log: place.log)
-            try await place.recordProcessID(number)
-            let process = NodeProcess(processID: number, dataDirectory: place.dataDirectory)
-            started.append(StartedNode(node: node, folder: place, process: process, logStart: logStart))
+            let number: Int32 = try processes.start(arguments, log: nodeDirectory.log)
+            try await nodeDirectory.recordProcessID(number)
+            let process = NodeProcess(processID: number, dataDirectory: nodeDirectory.dataDirectory)
+            started.append(StartedNode(node: node, folder: nodeDirectory, process: process, logStart: logStart))
         }
         return StartingNodes(
             plan: plan, nodes: started, limit: limit ?? (replaces ? timeouts.streaming : timeouts.start))
@@ -104,10 +104,10 @@ extension LocalCluster {
         logProgress("Node \(node.number) is listening on \(node.address):\(plan.ports.native).")
     }
 
-    private func failureWithLog(_ words: String, _ started: StartedNode) async -> ClusterFailure {
+    private func failureWithLog(_ message: String, _ started: StartedNode) async -> ClusterFailure {
         let lines: String = await started.folder.logTail(
             after: started.logStart, lineCount: LocalCluster.logTailLineCount)
-        return ClusterFailure("\(words) The end of \(started.folder.log):\n\(lines)")
+        return ClusterFailure("\(message) The end of \(started.folder.log):\n\(lines)")
     }
 
     /// Waits until every running node sees all running nodes as up, so that the first statement finds its replicas. A
@@ -182,16 +182,16 @@ extension LocalCluster {
     // MARK: Waiting
 
     /// Polls a condition. Returns false if it does not hold before the timeout.
-    func waitUntil(within patience: Duration, _ condition: () async -> Bool) async -> Bool {
-        let deadline: UInt64 = deadline(after: patience)
+    func waitUntil(within timeout: Duration, _ condition: () async -> Bool) async -> Bool {
+        let deadline: UInt64 = deadline(after: timeout)
         while !(await condition()) {
             guard host.time.monotonicNanoseconds < deadline, await pause() else { return false }
         }
         return true
     }
 
-    private func deadline(after patience: Duration) -> UInt64 {
-        let (seconds, attoseconds) = patience.components
+    private func deadline(after timeout: Duration) -> UInt64 {
+        let (seconds, attoseconds) = timeout.components
         return host.time.monotonicNanoseconds &+ UInt64(clamping: seconds) &* 1_000_000_000
             &+ UInt64(clamping: attoseconds / 1_000_000_000)
     }

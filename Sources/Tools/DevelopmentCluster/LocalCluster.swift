@@ -44,17 +44,18 @@ package struct LocalCluster: Sendable {
 
     /// - Parameter folder: an absolute path. Nodes started through another path to it are recognized too.
     package init(
-        folder: String, host: Host, processes: any NodeProcesses, patience: ClusterTimeouts = ClusterTimeouts(),
+        folder: String, host: Host, processes: any NodeProcesses, timeouts: ClusterTimeouts = ClusterTimeouts(),
         answers: (@Sendable (SocketAddress) async -> Bool)? = nil,
-        takes: (@Sendable (Credentials, SocketAddress) async -> Bool)? = nil, say: @escaping @Sendable (String) -> Void
+        acceptsLogin: (@Sendable (Credentials, SocketAddress) async -> Bool)? = nil,
+        logProgress: @escaping @Sendable (String) -> Void
     ) {
         self.folder = folder
         self.host = host
         self.processes = processes
-        self.timeouts = patience
+        self.timeouts = timeouts
         self.respondsToCQL = answers ?? { await CQLProbe.responds(at: $0, host) }
-        self.acceptsLogin = takes ?? { await CQLProbe.accepts($0, at: $1, host) }
-        self.logProgress = say
+        self.acceptsLogin = acceptsLogin ?? { await CQLProbe.accepts($0, at: $1, host) }
+        self.logProgress = logProgress
     }
 
     // MARK: Commands
@@ -79,22 +80,22 @@ package struct LocalCluster: Sendable {
         _ wanted: ClusterPlan, mustMatch: Bool, _ byName: Bool
     ) async throws(ClusterFailure) -> StartingNodes {
         let plan: ClusterPlan
-        let known: ClusterPlan? = try await loadPlan()
-        if let known {
-            if wanted.superuserCredentials != nil, known.superuserCredentials == nil {
+        let existingPlan: ClusterPlan? = try await loadPlan()
+        if let existingPlan {
+            if wanted.superuserCredentials != nil, existingPlan.superuserCredentials == nil {
                 throw ClusterFailure(
                     "\(folder) contains a cluster without authentication. Run up without options to start it, or destroy it first."
                 )
             }
             let isAlike: Bool =
-                byName ? known.datacenters == wanted.datacenters : known.nodes.count == wanted.nodes.count
+                byName ? existingPlan.datacenters == wanted.datacenters : existingPlan.nodes.count == wanted.nodes.count
             if mustMatch, !isAlike {
-                let sizes: String = known.datacenters.map { "\($0.name):\($0.count)" }.joined(separator: ",")
+                let sizes: String = existingPlan.datacenters.map { "\($0.name):\($0.count)" }.joined(separator: ",")
                 throw ClusterFailure(
                     "\(folder) contains a different cluster, \(sizes). Run up without options to start it, or destroy it first."
                 )
             }
-            plan = known
+            plan = existingPlan
         } else {
             plan = wanted
             processes.prepare(settings: plan.settings)
@@ -115,7 +116,7 @@ package struct LocalCluster: Sendable {
             logProgress("All \(plan.nodes.count) nodes are already running.")
         }
         let begun: StartingNodes = try await begin(idle, of: plan)
-        return StartingNodes(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: known == nil)
+        return StartingNodes(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: existingPlan == nil)
     }
 
     /// - Parameter replaces: whether the nodes have lost their data and replace themselves in the ring.

@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func theTextHasALineForEachFigure() {
-        let text = Self.report(failures: [BenchReport.Failure(words: "no answer", count: 2)]).text
+        let text = Self.report(failures: [BenchReport.Failure(message: "no answer", count: 2)]).text
         let expected = """
             read        connections 8, consistency ONE
             requests    1000 in 2.00 s
@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test func theJSONIsOneObjectOnOneLine() {
-        let json = Self.report(failures: [BenchReport.Failure(words: "a \"b\"\n\u{1}", count: 1)]).json
+        let json = Self.report(failures: [BenchReport.Failure(message: "a \"b\"\n\u{1}", count: 1)]).json
         let expected =
             #"{"workload":"read","connections":8,"consistency":"ONE","requests":1000,"seconds":2.000,"#
             + #""requests_per_second":500.0,"errors":1,"missing":0,"backlog":0,"failures":{"a \"b\"\n\u0001":1},"#
@@ -65,7 +65,7 @@ import Testing
 
 @Suite struct ReportPageTests {
     @Test func aPageKeepsTheRunsThatItHas() throws {
-        var report = BenchReportTests.report(failures: [BenchReport.Failure(words: "</script><b>", count: 1)])
+        var report = BenchReportTests.report(failures: [BenchReport.Failure(message: "</script><b>", count: 1)])
         report.series = [
             BenchReport.Sample(
                 seconds: 1, requestsPerSecond: 500, errorsPerSecond: 0.5, latencies: BenchReportTests.latencies,

@@ -138,7 +138,7 @@ private final class Spoken: Sendable {
         try world.run {
             let cluster = LocalCluster(
                 folder: "/d", host: host, processes: processes, answers: { processes.answers(at: $0) },
-                takes: { credentials, address in
+                acceptsLogin: { credentials, address in
                     tried.lines.withLock {
                         $0.append("\(credentials.user) \(credentials.password) \(address.hostText)")
                     }

@@ -19,17 +19,17 @@ enum DescribePage {
     /// - Throws: if the paging state is malformed, or the schema has changed since the previous page.
     static func firstRow(_ state: [UInt8]?, _ schema: Schema) throws(CQLError) -> Int {
         guard let state else { return 0 }
-        let place: [UInt8]
+        let position: [UInt8]
         do throws(ProtocolError) {
-            place = try PagingState(decoding: state.span.bytes).partitionKey
+            position = try PagingState(decoding: state.span.bytes).partitionKey
         } catch { throw .protocolError(message: error.message) }
-        guard place.count == 24 else { throw .invalid(message: "Incompatible paging state") }
-        guard Array(place[..<16]) == schema.version.bytes else {
+        guard position.count == 24 else { throw .invalid(message: "Incompatible paging state") }
+        guard Array(position[..<16]) == schema.version.bytes else {
             throw .invalid(
                 message:
                     "The schema has changed since the previous page of the DESCRIBE statement result. Please retry "
                     + "the DESCRIBE statement.")
         }
-        return Int(clamping: max(0, Number.integer(Array(place[16...]))))
+        return Int(clamping: max(0, Number.integer(Array(position[16...]))))
     }
 }

@@ -60,14 +60,14 @@ package final class RoleChanges: RoleStatements {
     private func decide(
         _ statement: Statement, _ secret: Secret, by actor: Principal, keyspace: String?
     ) async throws -> (ClusterMetadata, RoleTransition) {
-        let made = Mutex<RoleTransition?>(nil)
+        let lastTransition = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
             let newest: Principal = try actor.renewed(under: before.access)
             let context = RoleTransition.Context(
                 actor: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
-            made.withLock { $0 = transition }
+            lastTransition.withLock { $0 = transition }
             var after: ClusterMetadata = before
             after.access = transition?.rules ?? before.access
             if secret.needsHash, after.access != before.access { throw HashNeeded() }
@@ -79,7 +79,7 @@ package final class RoleChanges: RoleStatements {
         } catch let error as CQLError { throw error } catch let error as HashNeeded { throw error } catch {
             throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.message(error))")
         }
-        guard let transition = made.withLock({ $0 }) else {
+        guard let transition = lastTransition.withLock({ $0 }) else {
             throw CQLError.serverError(message: "This statement does not change roles")
         }
         return (decided, transition)

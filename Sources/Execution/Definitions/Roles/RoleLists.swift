@@ -91,18 +91,18 @@ struct RoleLists {
         }
         let names: Set<String>? = list.role.map { Set(rules.memberships(of: $0)) }
         let wanted: [AccessResource]? = resource.map { list.isRecursive ? $0.chain : [$0] }
-        var found: [(role: String, resource: AccessResource, permission: Permission)] = []
+        var grants: [(role: String, resource: AccessResource, permission: Permission)] = []
         for (resource, granted) in rules.grants where wanted?.contains(resource) ?? true {
             for (role, permissions) in granted where names?.contains(role) ?? true {
                 for permission in permissions.intersection(list.permissions.set).permissions {
-                    found.append((role, resource, permission))
+                    grants.append((role, resource, permission))
                 }
             }
         }
-        if found.isEmpty { return .void }
+        if grants.isEmpty { return .void }
         let order: [Permission: Int] = Dictionary(
             uniqueKeysWithValues: Permission.allCases.enumerated().map { ($0.element, $0.offset) })
-        let keyed = found.map { (key: [$0.role, $0.resource.path], place: order[$0.permission] ?? 0, entry: $0) }
+        let keyed = grants.map { (key: [$0.role, $0.resource.path], place: order[$0.permission] ?? 0, entry: $0) }
         let sorted = keyed.sorted { left, right in
             if left.key[0] != right.key[0] { return left.key[0].utf8.lexicographicallyPrecedes(right.key[0].utf8) }
             if left.key[1] != right.key[1] { return left.key[1].utf8.lexicographicallyPrecedes(right.key[1].utf8) }

@@ -64,10 +64,10 @@ struct ReplicationOptions {
             let nodeCount: Int =
                 isSimple ? context.dataCenters.values.reduce(0, +) : context.dataCenters[name] ?? 0
             guard let factor = options[name].flatMap({ Int($0) }), factor > nodeCount, nodeCount != 0 else { continue }
-            let place: String = isSimple ? "" : " for datacenter \(name)"
+            let datacenterSuffix: String = isSimple ? "" : " for datacenter \(name)"
             warnings.append(
                 "Your replication factor \(factor) for keyspace \(keyspace) is higher than the number of nodes "
-                    + "\(nodeCount)\(place)")
+                    + "\(nodeCount)\(datacenterSuffix)")
         }
         return warnings
     }

@@ -109,7 +109,7 @@ extension SchemaChangeApplier {
     }
 
     private func checkCounters(_ columns: [ColumnDefinition], table: TableDefinition) throws(CQLError) {
-        let shown = "\(table.keyspace).\(table.name)"
+        let qualifiedName = "\(table.keyspace).\(table.name)"
         let cells: [ColumnDefinition] = columns.filter { $0.kind == .regular || $0.kind == .static }
         let hadCells: Bool = !table.regulars.isEmpty || !table.statics.isEmpty
         // A table that has dropped its last counter is still a counter table.
@@ -118,11 +118,13 @@ extension SchemaChangeApplier {
         for column in cells {
             if isCounter, column.type != .counter {
                 throw .configError(
-                    message: "\(shown): Cannot have a non counter column (\"\(column.name)\") in a counter table")
+                    message:
+                        "\(qualifiedName): Cannot have a non counter column (\"\(column.name)\") in a counter table")
             }
             if !isCounter, column.type == .counter {
                 throw .configError(
-                    message: "\(shown): Cannot have a counter column (\"\(column.name)\") in a non counter table")
+                    message:
+                        "\(qualifiedName): Cannot have a counter column (\"\(column.name)\") in a non counter table")
             }
         }
     }

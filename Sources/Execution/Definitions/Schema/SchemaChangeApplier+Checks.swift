@@ -12,11 +12,11 @@ extension SchemaChangeApplier {
         of keyspace: KeyspaceDefinition
     ) throws(CQLError) -> TableDefinition {
         var columns: [ColumnDefinition] = table.columns
-        guard let place = columns.firstIndex(where: { $0.name.isExactly(name) }), !table.hidesColumn(name) else {
+        guard let index = columns.firstIndex(where: { $0.name.isExactly(name) }), !table.hidesColumn(name) else {
             if ifExists { return table }
             throw .invalid(message: "Column with name '\(name)' doesn't exist on table '\(table.name)'")
         }
-        columns[place].checks = try checks(declarations, on: columns[place], in: keyspace)
+        columns[index].checks = try checks(declarations, on: columns[index], in: keyspace)
         return table.replacingColumns(columns)
     }
 

@@ -34,8 +34,8 @@ extension SchemaChangeApplier {
         var columns = try columns(of: layout, table: name, keyspace: keyspace)
         try mask(&columns, as: statement.columns, in: keyspace)
         for declaration in statement.columns where !declaration.checks.isEmpty {
-            guard let place = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
-            columns[place].checks = try checks(declaration.checks, on: columns[place], in: keyspace)
+            guard let index = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
+            columns[index].checks = try checks(declaration.checks, on: columns[index], in: keyspace)
         }
         let nextColumnID: UInt16 = try assignColumnIDs(&columns, &options)
         // The table of a snapshot may have dropped all its other columns.
@@ -142,27 +142,30 @@ extension SchemaChangeApplier {
     }
 
     private func layout(of statement: CreateTableStatement) throws(CQLError) -> TableLayout {
-        let shown: String = (statement.table.keyspace.map { $0 + "." } ?? "") + statement.table.name
+        let qualifiedName: String = (statement.table.keyspace.map { $0 + "." } ?? "") + statement.table.name
         guard let key = statement.primaryKeys.first else {
-            throw .invalid(message: "No PRIMARY KEY specifed for table '\(shown)' (exactly one required)")
+            throw .invalid(message: "No PRIMARY KEY specifed for table '\(qualifiedName)' (exactly one required)")
         }
         guard statement.primaryKeys.count == 1 else {
-            throw .invalid(message: "Multiple PRIMARY KEY specified for table '\(shown)' (exactly one required)")
+            throw .invalid(
+                message: "Multiple PRIMARY KEY specified for table '\(qualifiedName)' (exactly one required)")
         }
         var layout = TableLayout(key: key, ordering: statement.clusteringOrder, isCompact: statement.isCompactStorage)
         for column in statement.columns {
             guard layout.declarations.updateValue(column, forKey: column.name) == nil else {
-                throw .invalid(message: "Duplicate column '\(column.name)' declaration for table '\(shown)'")
+                throw .invalid(message: "Duplicate column '\(column.name)' declaration for table '\(qualifiedName)'")
             }
         }
         guard statement.columns.count <= SchemaChangeApplier.maximumColumnID else {
-            throw .invalid(message: "Table '\(shown)' has too many columns")
+            throw .invalid(message: "Table '\(qualifiedName)' has too many columns")
         }
         var ordered: Set<String> = []
         for ordering in statement.clusteringOrder {
             guard ordered.insert(ordering.column).inserted else {
                 throw .invalid(
-                    message: "Duplicate column '\(ordering.column)' in CLUSTERING ORDER BY clause for table '\(shown)'")
+                    message:
+                        "Duplicate column '\(ordering.column)' in CLUSTERING ORDER BY clause for table '\(qualifiedName)'"
+                )
             }
         }
         return layout

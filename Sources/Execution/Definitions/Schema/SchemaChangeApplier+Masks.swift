@@ -12,11 +12,11 @@ extension SchemaChangeApplier {
         of keyspace: KeyspaceDefinition
     ) throws(CQLError) -> TableDefinition {
         var columns: [ColumnDefinition] = table.columns
-        guard let place = columns.firstIndex(where: { $0.name.isExactly(name) }), !table.hidesColumn(name) else {
+        guard let index = columns.firstIndex(where: { $0.name.isExactly(name) }), !table.hidesColumn(name) else {
             if ifExists { return table }
             throw .invalid(message: "Column with name '\(name)' doesn't exist on table '\(table.name)'")
         }
-        columns[place].mask = try definition(of: mask, for: name, columns[place].type, in: keyspace, table: table.name)
+        columns[index].mask = try definition(of: mask, for: name, columns[index].type, in: keyspace, table: table.name)
         return table.replacingColumns(columns)
     }
 
@@ -25,9 +25,9 @@ extension SchemaChangeApplier {
         _ columns: inout [ColumnDefinition], as declarations: [ColumnDeclaration], in keyspace: KeyspaceDefinition
     ) throws(CQLError) {
         for declaration in declarations where declaration.mask != nil {
-            guard let place = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
-            columns[place].mask = try definition(
-                of: declaration.mask, for: declaration.name, columns[place].type, in: keyspace)
+            guard let index = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
+            columns[index].mask = try definition(
+                of: declaration.mask, for: declaration.name, columns[index].type, in: keyspace)
         }
     }
 
@@ -41,7 +41,7 @@ extension SchemaChangeApplier {
         var name = QualifiedName(keyspace: "system", name: MaskDefinition.Function.standard.rawValue)
         var terms: [Term] = []
         if case .function(let function, let arguments) = mask { (name, terms) = (function, arguments) }
-        let shown: String = "\(name.displayName)(\(terms.map(\.cqlText).joined(separator: ", ")))"
+        let callText: String = "\(name.displayName)(\(terms.map(\.cqlText).joined(separator: ", ")))"
         // Cassandra's error messages show the column's value as its type's class name.
         let value = FunctionArgument(text: type.marshalClassName, type: type)
         let arguments: [FunctionArgument] = [value] + terms.map { FunctionArgument($0) }
@@ -52,26 +52,26 @@ extension SchemaChangeApplier {
             ? try ScalarFunctions.find(name, arguments, receiver: type)
             : try resolver.choose(name, among: overloads, arguments, receiver: type)
         if function?.user?.definition.isAggregate ?? AggregateFunctions.isName(name) {
-            throw .invalid(message: "Aggregate function \(shown) cannot be used for masking table columns")
+            throw .invalid(message: "Aggregate function \(callText) cannot be used for masking table columns")
         }
         guard let function else {
             if context.replacesUnknownMasks { return MaskDefinition(.null) }
             throw .invalid(
                 message: "Unable to find masking function for \(column), no declared function matches the signature "
-                    + shown)
+                    + callText)
         }
         if let user = function.user, user.keyspace != keyspace.name {
             let subject: String = table.map { "the table \(keyspace.name).\($0)" } ?? "the table"
-            throw .invalid(message: "Masking function \(shown) doesn't belong to the same keyspace as \(subject)")
+            throw .invalid(message: "Masking function \(callText) doesn't belong to the same keyspace as \(subject)")
         }
         let kind: MaskDefinition.Function? = function.user == nil ? .init(rawValue: function.shortName) : .userDefined
         guard let kind else {
-            throw .invalid(message: "Not-masking function \(shown) cannot be used for masking table columns")
+            throw .invalid(message: "Not-masking function \(callText) cannot be used for masking table columns")
         }
         guard function.returnType.frozen == type.frozen else {
             throw .invalid(
                 message:
-                    "Masking function \(shown) return type is \(function.returnType.cqlName). This is different to "
+                    "Masking function \(callText) return type is \(function.returnType.cqlName). This is different to "
                     + "the type of the masked column \(column) of type \(type.cqlName). Masking functions can only be "
                     + "attached to table columns if they return the same data type as the masked column.")
         }

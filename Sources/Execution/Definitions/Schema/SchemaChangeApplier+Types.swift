@@ -116,17 +116,18 @@ extension SchemaChangeApplier {
         _ field: FieldDeclaration, ifNotExists: Bool, to type: UserDefinedType, in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> UserDefinedType {
         try checkField(field.type)
-        let shown: String = displayName(type)
+        let typeName: String = displayName(type)
         if type.fieldNames.contains(field.name) {
             if ifNotExists { return type }
             throw .invalid(
-                message: "Cannot add field \(field.name) to type \(shown): a field with name \(field.name) "
+                message: "Cannot add field \(field.name) to type \(typeName): a field with name \(field.name) "
                     + "already exists")
         }
         let fieldType = try TypeResolver(keyspace: keyspace).resolve(field.type)
         if fieldType.refersToUserType(type.name) {
             throw .invalid(
-                message: "Cannot add new field \(field.name) of type \(field.type.writtenText) to user type \(shown) "
+                message:
+                    "Cannot add new field \(field.name) of type \(field.type.writtenText) to user type \(typeName) "
                     + "as it would create a circular reference")
         }
         let tables: [TableDefinition] = keyspace.sortedTables.filter { table in
@@ -138,7 +139,8 @@ extension SchemaChangeApplier {
                 .map { "\(CQLIdentifier.quotedIfNeeded($0.keyspace)).\(CQLIdentifier.quotedIfNeeded($0.name))" }
                 .joined(separator: ", ")
             throw .invalid(
-                message: "Cannot add new field \(field.name) of type \(field.type.writtenText) to user type \(shown) "
+                message:
+                    "Cannot add new field \(field.name) of type \(field.type.writtenText) to user type \(typeName) "
                     + "as the type is being used in partition key by the following tables: \(names)")
         }
         try checkMultiCellUse(of: type, adding: fieldType, in: keyspace)

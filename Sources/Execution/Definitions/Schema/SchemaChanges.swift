@@ -59,7 +59,7 @@ package final class SchemaChanges: SchemaStatements {
     package func apply(
         _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: SchemaGuardrails
     ) async throws -> QueryResult {
-        let made = Mutex<SchemaTransition?>(nil)
+        let lastTransition = Mutex<SchemaTransition?>(nil)
         let tableID: UUID = identifiers.next()
         let now: Int64 = time.wallMicroseconds
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
@@ -76,7 +76,7 @@ package final class SchemaChanges: SchemaStatements {
             let transition: SchemaTransition? = try self.transition(
                 statement, schema, context, before.members, guardrails)
             if let transition { try SchemaChanges.checkRing(before, transition.schema) }
-            made.withLock { $0 = transition }
+            lastTransition.withLock { $0 = transition }
             guard let transition, transition.event != nil else { return nil }
             var after: ClusterMetadata = before
             after.set(ChangeConsumers.installed(in: transition.schema))
@@ -101,7 +101,7 @@ package final class SchemaChanges: SchemaStatements {
                 message: "The schema change was committed and will be applied, but this node could not apply it yet "
                     + "and keeps trying: \(obstacle)")
         }
-        guard let transition = made.withLock({ $0 }) else {
+        guard let transition = lastTransition.withLock({ $0 }) else {
             throw CQLError.serverError(message: "This statement does not change the schema")
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }

@@ -74,9 +74,9 @@ package final class Login: @unchecked Sendable {
     private var permitted = InlineArray<8, ObjectIdentifier?>(repeating: nil)
     private var retainedStatements: [PreparedStatement?] = Array(repeating: nil, count: 8)
 
-    package init(_ actor: Principal) {
-        self.principal = actor
-        self.isUnrestricted = actor.isUnrestricted
+    package init(_ principal: Principal) {
+        self.principal = principal
+        self.isUnrestricted = principal.isUnrestricted
     }
 
     /// Returns whether the role has the permissions for a hot-path statement. Hot: runs once per request.

@@ -29,7 +29,7 @@ package struct CellTimes: Sendable {
     var masked: CellTimes {
         let steps: [Step] = steps.map { step in
             switch step {
-            case .field(let place, let part): .field(place, part.masked)
+            case .field(let index, let part): .field(index, part.masked)
             case .element(let whole, let type, let key, let part):
                 .element(whole.masked, type, key: key, part: part.masked)
             case .slice(let whole, let type, let from, let to, let part):

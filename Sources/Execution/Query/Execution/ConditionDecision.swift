@@ -96,7 +96,7 @@ struct ConditionDecision {
             let wanted: [[UInt8]?] = try candidates(membership, bindings, condition)
             return try wanted.contains { try compare(value, .equal, $0, form, condition) }
         case .contains(let expression, let element, let inKeys):
-            guard let wanted = try expression.evaluate(bindings).bytes else {
+            guard let operand = try expression.evaluate(bindings).bytes else {
                 throw CQLError.invalid(
                     message: "Invalid comparison with null for operator \"\(inKeys ? "CONTAINS KEY" : "CONTAINS")\"")
             }
@@ -106,7 +106,7 @@ struct ConditionDecision {
                 ? try Membership.elements(value)
                 : try ScalarFunction.entries(value).map { inKeys ? $0.key : $0.value }
             let elementForm = ByteComparableEncoding(element)
-            return parts.contains { elementForm.order($0.span.bytes, wanted.span.bytes) == 0 }
+            return parts.contains { elementForm.order($0.span.bytes, operand.span.bytes) == 0 }
         }
     }
 

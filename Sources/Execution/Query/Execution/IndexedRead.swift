@@ -82,9 +82,9 @@ final class IndexedRead: @unchecked Sendable {
         for (part, search) in zip(parts, searches) {
             var failure: (any Error)?
             do {
-                if case .places(let places, true, _) = try await search.value() {
-                    context.trace?.add("The index matched \(places.count) rows")
-                    found += part.command.rows(at: places, namesPartitions: namesPartitions)
+                if case .places(let rowKeys, true, _) = try await search.value() {
+                    context.trace?.add("The index matched \(rowKeys.count) rows")
+                    found += part.command.rows(at: rowKeys, namesPartitions: namesPartitions)
                     continue
                 }
             } catch { failure = error }
@@ -149,33 +149,35 @@ final class IndexedRead: @unchecked Sendable {
                 if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
                 return try await scan(command, after: after)
             }
-            guard case .places(let places, let isComplete, _) = answer else {
+            guard case .places(let rowKeys, let isComplete, _) = answer else {
                 context.trace?.add("The index matched too many rows: scanning the table")
                 return try await scan(command, after: after)
             }
-            context.trace?.add("The index matched \(places.count) rows\(isComplete ? "" : " and more")")
-            let commands: [ReadCommand] = command.rows(at: places, namesPartitions: namesPartitions)
-            let isLast: Bool = isComplete || places.last.map { command.ends(before: $0) } ?? false
+            context.trace?.add("The index matched \(rowKeys.count) rows\(isComplete ? "" : " and more")")
+            let commands: [ReadCommand] = command.rows(at: rowKeys, namesPartitions: namesPartitions)
+            let isLast: Bool = isComplete || rowKeys.last.map { command.ends(before: $0) } ?? false
             if try await readRows(commands, isComplete: isLast) { return true }
             if isLast { return false }
-            after = places.last
+            after = rowKeys.last
         }
     }
 
     /// Continues with the individual ranges of a joined read.
-    private func readMatches(_ parts: ArraySlice<PlacedRead>, after place: IndexedRowKey?) async throws -> Bool {
-        guard let place else { return try await readMatches(Array(parts)) }
-        let rest: ArraySlice<PlacedRead> = parts.drop { $0.command.partitions.end <= .before(place.token, place.key) }
-        if let first = rest.first, try await readMatches(first.command, first, after: place) { return true }
+    private func readMatches(_ parts: ArraySlice<PlacedRead>, after resumeKey: IndexedRowKey?) async throws -> Bool {
+        guard let resumeKey else { return try await readMatches(Array(parts)) }
+        let rest: ArraySlice<PlacedRead> = parts.drop {
+            $0.command.partitions.end <= .before(resumeKey.token, resumeKey.key)
+        }
+        if let first = rest.first, try await readMatches(first.command, first, after: resumeKey) { return true }
         return try await readMatches(Array(rest.dropFirst()))
     }
 
     /// Scans the rest of a range without the index.
-    private func scan(_ command: ReadCommand, after place: IndexedRowKey?) async throws -> Bool {
+    private func scan(_ command: ReadCommand, after resumeKey: IndexedRowKey?) async throws -> Bool {
         var rest: ReadCommand = command
-        if let place {
-            let row: [UInt8]? = namesPartitions || place.clustering.isEmpty ? nil : place.clustering
-            rest = command.after(ReadMark(token: place.token, key: place.key, clustering: row))
+        if let resumeKey {
+            let row: [UInt8]? = namesPartitions || resumeKey.clustering.isEmpty ? nil : resumeKey.clustering
+            rest = command.after(ReadMark(token: resumeKey.token, key: resumeKey.key, clustering: row))
         }
         if case .range(let start, let end) = rest.partitions, start >= end { return false }
         try await reader.read([rest], endsInside: false, read, plan, context)
@@ -197,23 +199,23 @@ extension ReadCommand {
         return IndexedRowKey(token: first.token, key: key, clustering: Array(start.dropLast()))
     }
 
-    /// Returns whether this is a single-partition read whose slices all end at or before `place`.
-    func ends(before place: IndexedRowKey) -> Bool {
+    /// Returns whether this is a single-partition read whose slices all end at or before `rowKey`.
+    func ends(before rowKey: IndexedRowKey) -> Bool {
         guard case .one = partitions, let end = slices.last?.end else { return false }
-        return !ByteOrder.precedes(place.clustering, end)
+        return !ByteOrder.precedes(rowKey.clustering, end)
     }
 
     /// Returns one read per matched partition, in order, restricted to the matched rows.
-    func rows(at places: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
+    func rows(at rowKeys: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
         var commands: [ReadCommand] = []
         var first = 0
-        while first < places.count {
-            let place: IndexedRowKey = places[first]
+        while first < rowKeys.count {
+            let firstMatch: IndexedRowKey = rowKeys[first]
             var end: Int = first + 1
-            while end < places.count, places[end].key == place.key { end += 1 }
-            var slices: [ClusteringSlice] = place.key.withUnsafeBytes { self.slices(of: place.token, $0) }
-            if !namesPartitions, !place.clustering.isEmpty {
-                let wanted: [IndexedRowKey] = places[first..<end].filter {
+            while end < rowKeys.count, rowKeys[end].key == firstMatch.key { end += 1 }
+            var slices: [ClusteringSlice] = firstMatch.key.withUnsafeBytes { self.slices(of: firstMatch.token, $0) }
+            if !namesPartitions, !firstMatch.clustering.isEmpty {
+                let wanted: [IndexedRowKey] = rowKeys[first..<end].filter {
                     ReadCommand.isRow($0.clustering, in: slices)
                 }
                 slices = wanted.map { .row($0.clustering) }
@@ -221,7 +223,8 @@ extension ReadCommand {
             first = end
             if slices.isEmpty, !self.slices.isEmpty { continue }
             commands.append(
-                ReadCommand(partitions: .one(token: place.token, key: place.key), slices: slices, columns: columns))
+                ReadCommand(
+                    partitions: .one(token: firstMatch.token, key: firstMatch.key), slices: slices, columns: columns))
         }
         return commands
     }

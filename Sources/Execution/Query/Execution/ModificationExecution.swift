@@ -313,9 +313,9 @@ package struct ModificationExecution {
         _ bytes: [UInt8], _ column: CompiledColumn, atEnd: Bool, to cells: inout [PendingCell]
     ) throws(CQLError) {
         guard let source = listPathSource ?? bindings.timeUUIDs else { return }
-        let place = ListCellPath(source.next(), atEnd: atEnd)
+        let listPath = ListCellPath(source.next(), atEnd: atEnd)
         for (index, element) in try Membership.elements(bytes).enumerated() {
-            cells.append(live(column, path: place.path(index), element))
+            cells.append(live(column, path: listPath.path(index), element))
         }
     }
 
@@ -394,14 +394,14 @@ package struct ModificationExecution {
         _ key: Expression, _ value: Expression, _ column: CompiledColumn, _ current: (any CurrentRow)?,
         to cells: inout [PendingCell]
     ) throws(CQLError) {
-        let place: [UInt8] = try elementPath(key, column, current, isDeletion: false)
+        let cellPath: [UInt8] = try elementPath(key, column, current, isDeletion: false)
         switch try value.evaluate(bindings) {
         case .unset: break
-        case .null: cells.append(tombstone(column, path: place))
+        case .null: cells.append(tombstone(column, path: cellPath))
         case .bytes(let bytes):
-            cells.append(live(column, path: place, bytes))
+            cells.append(live(column, path: cellPath, bytes))
             if column.hasDecimalPaths, let written = try key.evaluate(bindings).bytes {
-                cells.append(self.written(column, path: place, written))
+                cells.append(self.written(column, path: cellPath, written))
             }
         }
     }

@@ -15,19 +15,19 @@ extension ReadProxy {
     func joined(_ parts: [PlacedRead], of table: CompiledTable, _ level: Consistency) throws(CQLError) -> [PlacedRead] {
         guard parts.count > 1 else { return parts }
         var all: [PlacedRead] = []
-        var left: ArraySlice<PlacedRead> = parts[...]
-        while let first = left.first {
-            let (count, common): (Int, UInt64) = run(of: left, level)
-            let own: ArraySlice<PlacedRead> = left.prefix(count)
-            left = left.dropFirst(count)
-            guard count > 1, let last = own.last else {
+        var remaining: ArraySlice<PlacedRead> = parts[...]
+        while let first = remaining.first {
+            let (count, common): (Int, UInt64) = run(of: remaining, level)
+            let adjacent: ArraySlice<PlacedRead> = remaining.prefix(count)
+            remaining = remaining.dropFirst(count)
+            guard count > 1, let last = adjacent.last else {
                 all.append(first)
                 continue
             }
             var command: ReadCommand = first.command
             command.partitions = .range(start: command.partitions.start, end: last.command.partitions.end)
             let plan: ReplicaPlan = try placements.entry(of: table).plan(of: common, in: first.plan, coordination.view)
-            all.append(PlacedRead(command: command, plan: plan, separate: own))
+            all.append(PlacedRead(command: command, plan: plan, separate: adjacent))
         }
         return all
     }
@@ -37,13 +37,14 @@ extension ReadProxy {
         guard let plan = parts.first?.plan, plan.set.isSettled else { return (1, 0) }
         let rule: ConsistencyRequirement = plan.readRule(level)
         var (count, common): (Int, UInt64) = (1, coordination.view.preferredReaders(of: plan))
-        let nearby: UInt64 = plan.positions { plan.set.isLocal[$0] }
-        var neededNearby: Int = min(rule.needed, (common & nearby).nonzeroBitCount)
+        let localReplicas: UInt64 = plan.positions { plan.set.isLocal[$0] }
+        var neededLocalCount: Int = min(rule.needed, (common & localReplicas).nonzeroBitCount)
         for next in parts.dropFirst().lazy.map(\.plan) {
             let shared: UInt64 = common & plan.positions { next.set.containsNatural(plan.set.natural[$0]) }
-            neededNearby = max(neededNearby, min(rule.needed, next.set.local.natural))
+            neededLocalCount = max(neededLocalCount, min(rule.needed, next.set.local.natural))
             // Joining must not move a read to another datacenter, or off this node.
-            guard next.set.isSettled, rule.isMet(by: shared), (shared & nearby).nonzeroBitCount >= neededNearby,
+            guard next.set.isSettled, rule.isMet(by: shared),
+                (shared & localReplicas).nonzeroBitCount >= neededLocalCount,
                 plan.isReadHere(at: level) == next.isReadHere(at: level)
             else { break }
             (count, common) = (count + 1, shared)
@@ -57,9 +58,9 @@ extension ReadProxy {
     func attemptJoined<Value: Sendable>(_ deadline: Deadline, _ work: @escaping @Sendable () async throws -> Value)
         async throws -> Value
     {
-        let patience: Duration = min(ReadProxy.joinedReadTimeout, deadline.remaining(host.time) / 4)
+        let timeout: Duration = min(ReadProxy.joinedReadTimeout, deadline.remaining(host.time) / 4)
         do {
-            if let value = try await host.within(patience, on: loop, "read joined ranges", work) {
+            if let value = try await host.within(timeout, on: loop, "read joined ranges", work) {
                 return value
             }
         } catch let error as CQLError where !TombstoneReport.isCause(of: error) {

@@ -139,15 +139,15 @@ final class ReadProxy: @unchecked Sendable {
         _ context: RequestContext
     ) async throws -> IndexResponse {
         try read.cancellation?.check()
-        let left: UInt32 = read.deadline.remainingMilliseconds(host.time)
+        let remainingMilliseconds: UInt32 = read.deadline.remainingMilliseconds(host.time)
         let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
-        guard left > 0 else { throw timeout }
+        guard remainingMilliseconds > 0 else { throw timeout }
         var search: IndexCommand = search
         search.deadlineNanoseconds = read.deadline.nanoseconds
         do {
             let answer: IndexResponse = try await coordination.reads.searchIndex(
                 IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,
-                timeoutMilliseconds: left, trace: context.trace)
+                timeoutMilliseconds: remainingMilliseconds, trace: context.trace)
             if read.deadline.hasPassed(host.time) { throw timeout }
             return answer
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }

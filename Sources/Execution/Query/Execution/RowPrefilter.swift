@@ -21,10 +21,10 @@ final class RowPrefilter {
         /// Its index in `wanted`.
         let operandIndex: Int
 
-        init(_ column: CompiledColumn, _ comparison: ComparisonOperator, _ value: [UInt8], place: Int) {
+        init(_ column: CompiledColumn, _ comparison: ComparisonOperator, _ value: [UInt8], operandIndex: Int) {
             self.column = Int(column.definition.id)
             self.passing = (0..<3).reduce(0) { Filter.holds(comparison, $1 - 1) ? $0 | 1 << $1 : $0 }
-            self.operandIndex = place
+            self.operandIndex = operandIndex
             switch (column.type.kind, value.count) {
             case (.ascii, _), (.blob, _), (.inet, _), (.text, _): (byteCounts, sign) = (0 ..< .max, 0)
             case (.tinyint, 1), (.smallint, 2), (.int, 4), (.bigint, 8), (.timestamp, 8):
@@ -55,7 +55,7 @@ final class RowPrefilter {
             for (comparison, expression) in checks {
                 // The filter itself reports the error.
                 guard let value = try? filter.required(expression, bindings) else { return nil }
-                comparisons.append(Comparison(column, comparison, value, place: wanted.count))
+                comparisons.append(Comparison(column, comparison, value, operandIndex: wanted.count))
                 wanted.append((ByteComparableEncoding(column.type), value.map(\.self)))
             }
         }
@@ -97,8 +97,8 @@ final class RowPrefilter {
     }
 
     @inline(never)
-    private func order(_ value: UnsafeRawPointer, _ byteCount: Int, against place: Int) -> Int {
+    private func order(_ value: UnsafeRawPointer, _ byteCount: Int, against operandIndex: Int) -> Int {
         let bytes = UnsafeRawBufferPointer(start: value, count: byteCount)
-        return wanted[place].value.withUnsafeBytes { wanted[place].form.order(bytes.bytes, $0.bytes) }
+        return wanted[operandIndex].value.withUnsafeBytes { wanted[operandIndex].form.order(bytes.bytes, $0.bytes) }
     }
 }

@@ -136,20 +136,22 @@ public final class RowSlots {
                     // The column ID, no flags, and a length of one or two bytes.
                     guard head & 0xFF00 == 0 else { return }
                     var length = Int(head & 0xFF)
-                    var place: Int = offset &+ 4
+                    var valueOffset: Int = offset &+ 4
                     if length >= 0x80 {
-                        guard length < 0xC0, place < end else { return }
-                        length = (length & 0x3F) << 8 | Int(unsafe base.load(fromByteOffset: place, as: UInt8.self))
-                        place &+= 1
+                        guard length < 0xC0, valueOffset < end else { return }
+                        length =
+                            (length & 0x3F) << 8 | Int(unsafe base.load(fromByteOffset: valueOffset, as: UInt8.self))
+                        valueOffset &+= 1
                     }
-                    guard end &- place >= length else { return }
+                    guard end &- valueOffset >= length else { return }
                     let column = Int(head >> 16)
                     if column < slotByID.count, slotByID[column] >= 0 {
                         hasAny = true
                         values[slotByID[column]] = SlotValue(
-                            offset: place, byteCount: length, isAssembled: false, timestamp: timestamp, expires: .max)
+                            offset: valueOffset, byteCount: length, isAssembled: false, timestamp: timestamp,
+                            expires: .max)
                     }
-                    offset = place &+ length
+                    offset = valueOffset &+ length
                 }
             }
         }

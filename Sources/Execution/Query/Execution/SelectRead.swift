@@ -130,10 +130,10 @@ final class SelectRead: @unchecked Sendable {
     private func addPartitions(_ keys: [[UInt8]], _ slices: [ClusteringSlice], _ resuming: PagingState?) throws {
         var first = 0
         if let resuming {
-            guard let place = keys.firstIndex(of: resuming.partitionKey) else {
+            guard let keyIndex = keys.firstIndex(of: resuming.partitionKey) else {
                 throw CQLError.protocolError(message: "Invalid value for the paging state")
             }
-            first = resuming.rowMark.isEmpty ? place + 1 : place
+            first = resuming.rowMark.isEmpty ? keyIndex + 1 : keyIndex
         }
         for (index, key) in keys.enumerated().dropFirst(first) {
             var own = slices

@@ -12,9 +12,9 @@ extension SelectRun {
     func consumeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
         try cursor.fill(batch, limit: plan.returnsEveryRow ? missingRowCount : batchRowLimit, now: now)
-        var left: UnsafeBufferPointer<RowBatch.Row> = batch.rows
-        batchSchedule.noteAttempt(rowCount: left.count)
-        while let first = left.first {
+        var remainingRows: UnsafeBufferPointer<RowBatch.Row> = batch.rows
+        batchSchedule.noteAttempt(rowCount: remainingRows.count)
+        while let first = remainingRows.first {
             if batch.arePartitions {
                 try leavePartition()
                 if isFull { return .pageIsFull }
@@ -22,23 +22,25 @@ extension SelectRun {
             } else if partition.isSkipped {
                 break
             }
-            if let count = prefilter?.countRejected(left), count > 0 {
+            if let count = prefilter?.countRejected(remainingRows), count > 0 {
                 partition.noteRow()
                 if group != nil { tombstones.countAggregatedRows(count) }
-                if batch.arePartitions { partition.notePrefiltered(upTo: Token(ofKey: left[count - 1].key.bytes)) }
+                if batch.arePartitions {
+                    partition.notePrefiltered(upTo: Token(ofKey: remainingRows[count - 1].key.bytes))
+                }
                 stepCount += 1 + count / 8
-                left = UnsafeBufferPointer(rebasing: left[count...])
+                remainingRows = UnsafeBufferPointer(rebasing: remainingRows[count...])
                 continue
             }
             let start: Int = rows.count
-            let count: Int = try consumeInBulk(left, arePartitions: batch.arePartitions)
+            let count: Int = try consumeInBulk(remainingRows, arePartitions: batch.arePartitions)
             if count == 0, batch.arePartitions {
                 try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
             }
             let goesOn: Bool = count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
             guard goesOn else { return isDone ? .finished : .pageIsFull }
             stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeWorkSteps()
-            left = UnsafeBufferPointer(rebasing: left[max(1, count)...])
+            remainingRows = UnsafeBufferPointer(rebasing: remainingRows[max(1, count)...])
         }
         return nil
     }

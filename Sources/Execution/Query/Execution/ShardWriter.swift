@@ -100,11 +100,11 @@ final class ShardWriter: @unchecked Sendable {
                 try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
             }
             for key in keys {
-                let place = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
-                if let known = places[place] {
+                let partitionID = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
+                if let known = places[partitionID] {
                     works[known].steps.append(step)
                 } else {
-                    places[place] = works.count
+                    places[partitionID] = works.count
                     works.append(PartitionWork(table: plan.table, key: key, steps: [step]))
                 }
             }

@@ -124,15 +124,15 @@ private final class TableKeyMigration {
     }
 
     private func moveRow(_ clustering: [UInt8], _ body: [UInt8]) throws {
-        let own: [UInt8] = try normalizedClustering(clustering)
-        let isElsewhere: Bool = isMoving || own != clustering
+        let normalized: [UInt8] = try normalizedClustering(clustering)
+        let isElsewhere: Bool = isMoving || normalized != clustering
         guard let row = try StoredCells(body, columns, now: now, isMoving: isElsewhere),
             isElsewhere || row.hasMovedElements
         else { return }
-        update.changeRow(clustering: own, marker: row.marker, row.cells, timestamp: row.latest)
+        update.changeRow(clustering: normalized, marker: row.marker, row.cells, timestamp: row.latest)
         latest = max(latest, row.latest)
         pendingCount += 1
-        guard own != clustering, !isMoving else { return }
+        guard normalized != clustering, !isMoving else { return }
         // The deletion shares a mutation with the new row, so that the row is never missing.
         update.changeRow(
             clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latest, localSeconds: now), [],
@@ -208,20 +208,20 @@ private struct StoredCells {
             if cell.isLive(at: now) { isLive = true }
             var pending = PendingCell(cell, of: row)
             if let path = pending.path, let column = columns[cell.column], column.hasUnorderedPaths {
-                let own: [UInt8] = try StoredCells.normalizedPath(path, column)
+                let normalized: [UInt8] = try StoredCells.normalizedPath(path, column)
                 // A tombstone under a non-normalized path must not delete the element under the normalized path.
-                if own != path, cell.isTombstone {
+                if normalized != path, cell.isTombstone {
                     if !isMoving { cells.append(pending) }
                     continue
                 }
-                if own != path {
+                if normalized != path {
                     hasMovedElements = true
                     if !isMoving {
                         cells.append(
                             PendingCell(
                                 column: cell.column, timestamp: cell.timestamp, seconds: now, path: path, value: nil))
                     }
-                    pending.path = own
+                    pending.path = normalized
                 }
             }
             cells.append(pending)

@@ -63,24 +63,24 @@ final class VectorSearchRead: @unchecked Sendable {
     /// Reads index candidates until there are enough rows. Returns false if the caller must scan instead.
     private func readNearest(_ whole: [ReadCommand]) async throws -> Bool {
         guard let vector = try nearest.vector.evaluate(bindings).bytes else { return true }
-        let wanted: Int = read.run.missingRowCount
+        let targetCount: Int = read.run.missingRowCount
         let target: IndexTarget = nearest.index.target
         // The index holds only vectors that are cells, not those in the primary key.
         guard target.column != nil else { return false }
         // Index files store the dimension count in 16 bits.
         guard vector.count / 4 <= Int(UInt16.max) else { return false }
         // Over-fetch: some candidates are stale, and filters remove more.
-        var count: Int = plan.restrictions.filters.isEmpty ? wanted + wanted / 4 + 4 : 2 * wanted + 40
+        var count: Int = plan.restrictions.filters.isEmpty ? targetCount + targetCount / 4 + 4 : 2 * targetCount + 40
         var seen: Set<IndexedRowKey> = []
         while count <= VectorSearchRead.maximumCandidateCount {
             var commands: [ReadCommand] = []
             var isComplete = true
             var horizon: Float = .infinity
             for command in whole {
-                var wanted: IndexCommand = IndexCommand(
+                var indexCommand: IndexCommand = IndexCommand(
                     index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
-                wanted.nearestTo = vector
-                for answer in try await search.responses(to: wanted, command) {
+                indexCommand.nearestTo = vector
+                for answer in try await search.responses(to: indexCommand, command) {
                     guard case .places(let places, let isAll, let reach) = answer else { return false }
                     isComplete = isComplete && isAll
                     horizon = min(horizon, reach)
@@ -91,7 +91,7 @@ final class VectorSearchRead: @unchecked Sendable {
             context.trace?.add("The index returned \(seen.count) candidate vectors\(isComplete ? "" : ", and more")")
             try await search.readCandidates(commands)
             // Beyond the horizon, a shard may have omitted rows that are nearer than those from other shards.
-            if isComplete || read.run.bufferedRowCount(within: horizon) >= wanted { return true }
+            if isComplete || read.run.bufferedRowCount(within: horizon) >= targetCount { return true }
             count *= 4
         }
         return false

@@ -157,8 +157,8 @@ struct SelectExplainer {
                 let id: NodeID = part.plan.set.node(at: position)
                 return view.topology.member(id)?.native.hostText ?? "\(id)"
             }.sorted()
-            if let place = groups.firstIndex(where: { $0.nodes == nodes }) {
-                groups[place].count += 1
+            if let groupIndex = groups.firstIndex(where: { $0.nodes == nodes }) {
+                groups[groupIndex].count += 1
             } else {
                 groups.append((nodes, part.plan.readRule(level).needed, 1))
             }

@@ -64,8 +64,8 @@ extension ScalarFunction {
 
     private static func listElement(_ type: CQLType, _ element: CQLType) -> ScalarFunction {
         ScalarFunction("element", [type, .int], returns: element, isAccessor: true) { arguments, _ throws(CQLError) in
-            guard let bytes = arguments[0], let place = arguments[1], place.count == 4 else { return nil }
-            let index = Int(place.reduce(Int32(0)) { $0 << 8 | Int32($1) })
+            guard let bytes = arguments[0], let indexBytes = arguments[1], indexBytes.count == 4 else { return nil }
+            let index = Int(indexBytes.reduce(Int32(0)) { $0 << 8 | Int32($1) })
             let elements = try Membership.elements(bytes)
             return elements.indices.contains(index) ? elements[index] : nil
         }

@@ -9,15 +9,16 @@ enum VectorFunctions {
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
         guard ["similarity_cosine", "similarity_euclidean", "similarity_dot_product"].contains(name) else { return nil }
-        let shown = "system.\(name)(vector<float, n>, vector<float, n>)"
+        let signature = "system.\(name)(vector<float, n>, vector<float, n>)"
         guard arguments.count == 2 else {
-            throw .invalid(message: "Invalid number of arguments for function \(shown)")
+            throw .invalid(message: "Invalid number of arguments for function \(signature)")
         }
         var types: [CQLType] = []
         for (argument, other) in [(arguments[0], arguments[1]), (arguments[1], arguments[0])] {
             guard let type = vectorType(argument) ?? vectorType(other) else {
                 throw .invalid(
-                    message: "Cannot infer type of argument \(argument.text) in call to function \(shown): use type "
+                    message:
+                        "Cannot infer type of argument \(argument.text) in call to function \(signature): use type "
                         + "casts to disambiguate")
             }
             guard case .vector(.float, _) = type else {

@@ -20,12 +20,14 @@ extension FastBuffers {
             let isWritten: Bool? = try withBytes(of: source) { bytes throws(CQLError) in
                 if cell.source >= 0 { try FastBuffers.check(bytes, column) }
                 if cell.change == .replace { row.columnDeletion(column: cell.column, deletion, to: &mutation) }
-                let place: ListCellPath? =
+                let listPath: ListCellPath? =
                     cell.kind == .list
                     ? ListCellPath(statement.listPathSource.next(), atEnd: cell.change != .prepend) : nil
-                if column.form.isNormal(bytes) { return (try? encodeParts(bytes, column, place, times, &row)) ?? false }
+                if column.form.isNormal(bytes) {
+                    return (try? encodeParts(bytes, column, listPath, times, &row)) ?? false
+                }
                 guard let normal = try? column.form.normal(bytes) else { return false }
-                return (try? encodeParts(normal.span.bytes, column, place, times, &row)) ?? false
+                return (try? encodeParts(normal.span.bytes, column, listPath, times, &row)) ?? false
             }
             // A value that is null or unset has no elements.
             return isWritten ?? true
@@ -34,7 +36,8 @@ extension FastBuffers {
 
     /// Returns false if the cell paths are not ascending.
     private func encodeParts(
-        _ value: RawSpan, _ column: CompiledColumn, _ place: ListCellPath?, _ times: WriteTimes, _ row: inout RowWriter
+        _ value: RawSpan, _ column: CompiledColumn, _ listPath: ListCellPath?, _ times: WriteTimes,
+        _ row: inout RowWriter
     ) throws -> Bool {
         let (id, isMap): (UInt16, Bool) = (column.definition.id, column.form.kind == .map)
         paths.removeAll(keepingAtMost: FastBuffers.keptByteCount)
@@ -51,9 +54,9 @@ extension FastBuffers {
         var elements = try CollectionReader(value, isMap: isMap)
         var index = 0
         while let element = try elements.next() {
-            if let place {
+            if let listPath {
                 paths.removeAll()
-                place.writePath(index, to: &paths)
+                listPath.writePath(index, to: &paths)
                 encodeElement(element, of: id, times, &row)
             } else {
                 let start: Int = paths.count

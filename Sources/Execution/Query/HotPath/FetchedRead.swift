@@ -91,15 +91,16 @@ extension ShardExecutor {
         else { return .notFast }
         let read = FetchedRead(self, statement, request, limit: limit, observer)
         let pageSize: Int = request.parameters.pageSize > 0 ? Int(request.parameters.pageSize) : .max
-        var asked = PageRequest(
+        var pageRequest = PageRequest(
             table: question.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
             byteLimit: ShardExecutor.fetchedLimit.byteCount,
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
-        asked.command.columns = nil
-        asked.omitsDeadRows = coordination.view.messages.formats >= .liveRows
-        coordination.rowReads.fetch(pending, question, plan, asked, alive: alive, observer: read, tag: request.tag)
+        pageRequest.command.columns = nil
+        pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
+        coordination.rowReads.fetch(
+            pending, question, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
 

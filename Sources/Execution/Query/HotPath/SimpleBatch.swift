@@ -28,7 +28,7 @@ package struct SimpleBatch: Sendable {
     fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
-        guard let place = name == firstHash ? 0 : workIndexes[name] else {
+        guard let workIndex = name == firstHash ? 0 : workIndexes[name] else {
             var bytes: [UInt8] = []
             if works.isEmpty {
                 firstHash = name
@@ -40,7 +40,7 @@ package struct SimpleBatch: Sendable {
             works.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
             return true
         }
-        return works[place].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
+        return works[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
     }
 }
 

@@ -66,7 +66,7 @@ final class TextStatements {
         -> Bool
     {
         let sent: UnsafeRawBufferPointer = request.body
-        var given: ValueCursor = request.parameters.values
+        var boundValues: ValueCursor = request.parameters.values
         body.removeAll(keepingAtMost: FastBuffers.keptByteCount)
         body.write(sent)
         for (index, gap) in outline.gaps.enumerated() {
@@ -75,7 +75,7 @@ final class TextStatements {
             switch gap {
             case .null: continue
             case .marker:
-                guard let value = given.next(in: sent.bytes) else { return false }
+                guard let value = boundValues.next(in: sent.bytes) else { return false }
                 body.overwrite(Int32(truncatingIfNeeded: value.byteCount), at: start)
                 body.write(sent.bytes.bytes(of: value))
             case .constant(let kind, let range):
@@ -86,7 +86,7 @@ final class TextStatements {
                 body.overwrite(Int32(truncatingIfNeeded: body.count - start - 4), at: start)
             }
         }
-        guard given.next(in: sent.bytes) == nil else { return false }
+        guard boundValues.next(in: sent.bytes) == nil else { return false }
         request.parameters.valuesOffset = sent.count
         request.parameters.valueCount = outline.gaps.count
         request.body = body.unsafeBytes

@@ -98,16 +98,16 @@ enum ComputedRow {
         let keys: [[UInt8]] = values.prefix(table.partitionKey.count).map { $0 ?? [] }
         var update = PartitionUpdate(table: table, key: try Restrictions.partitionKey(keys, table))
         var clustering: [UInt8] = []
-        var place: Int = table.partitionKey.count
+        var valueIndex: Int = table.partitionKey.count
         for column in table.clustering {
-            clustering = try Restrictions.appended(values[place] ?? [], column, to: clustering, WorkMeter())
-            place += 1
+            clustering = try Restrictions.appended(values[valueIndex] ?? [], column, to: clustering, WorkMeter())
+            valueIndex += 1
         }
-        place += table.statics.count
+        valueIndex += table.statics.count
         var cells: [PendingCell] = []
         for column in table.regulars {
-            if let value = values[place] { try add(value, column, to: &cells) }
-            place += 1
+            if let value = values[valueIndex] { try add(value, column, to: &cells) }
+            valueIndex += 1
         }
         update.changeRow(clustering: clustering, marker: RowMarker(timestamp: 0), cells, timestamp: 0)
         try update.write(to: &writer)

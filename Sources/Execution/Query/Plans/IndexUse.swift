@@ -107,8 +107,8 @@ package struct IndexUse: Sendable {
             switch (pattern.hasLeadingWildcard, pattern.hasTrailingWildcard) {
             case (false, false): return (try? IndexTerm.of(word.span.bytes, index.target.form)).map { [.one($0)] } ?? []
             case (false, true): return [.range(start: beginning, end: beginning + [0xFF])]
-            case (true, let isOpenAfter):
-                return [.range(start: [], end: nil, IndexPattern(bytes: beginning, isEnd: !isOpenAfter))]
+            case (true, let hasTrailingWildcard):
+                return [.range(start: [], end: nil, IndexPattern(bytes: beginning, isEnd: !hasTrailingWildcard))]
             }
         }
     }

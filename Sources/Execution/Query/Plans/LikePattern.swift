@@ -20,10 +20,10 @@ struct LikePattern: Equatable {
         if text.isEmpty { throw .invalid(message: "LIKE value can't be empty.") }
     }
 
-    private init(_ text: ArraySlice<UInt8>, _ isOpenBefore: Bool, _ isOpenAfter: Bool) {
+    private init(_ text: ArraySlice<UInt8>, _ hasLeadingWildcard: Bool, _ hasTrailingWildcard: Bool) {
         self.text = text
-        self.hasLeadingWildcard = isOpenBefore
-        self.hasTrailingWildcard = isOpenAfter
+        self.hasLeadingWildcard = hasLeadingWildcard
+        self.hasTrailingWildcard = hasTrailingWildcard
     }
 
     /// Returns a pattern with the same wildcards and another text.
@@ -54,9 +54,9 @@ struct LikePattern: Equatable {
         guard let first = text.first, value.count >= text.count else { return false }
         if text.count > LikePattern.shortByteCount { return LikePattern.search(value, for: Array(text)) }
         var rest: ArraySlice<UInt8> = value[...]
-        while let place = rest.firstIndex(of: first), value.count - place >= text.count {
-            if value[place..<(place + text.count)].elementsEqual(text) { return true }
-            rest = value[(place + 1)...]
+        while let offset = rest.firstIndex(of: first), value.count - offset >= text.count {
+            if value[offset..<(offset + text.count)].elementsEqual(text) { return true }
+            rest = value[(offset + 1)...]
         }
         return false
     }

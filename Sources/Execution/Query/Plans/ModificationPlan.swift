@@ -254,17 +254,17 @@ public final class FastWrite: Sendable {
             else { return nil }
             let value = FastValue(source, change.column)
             if value.isUnordered, how == .whole { unordered.append(value) }
-            let place: Int
+            let valueIndex: Int
             switch source {
-            case .marker(let index): place = index
+            case .marker(let index): valueIndex = index
             case .constant(let bytes):
                 constants.append(bytes)
-                place = -constants.count
+                valueIndex = -constants.count
             }
             cells.append(
                 FastCell(
                     column: change.column.definition.id, kind: change.column.type.kind,
-                    change: how, source: Int32(truncatingIfNeeded: place)))
+                    change: how, source: Int32(truncatingIfNeeded: valueIndex)))
         }
         guard Set(cells.map(\.source)).count == cells.count else { return nil }
         self.partitionKey = partitionKey

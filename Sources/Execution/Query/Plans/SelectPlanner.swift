@@ -309,8 +309,8 @@ package struct SelectPlanner {
         var latest: [Ordering] = []
         var places: [String: Int] = [:]
         for ordering in orderings {
-            if let place = places[ordering.column] {
-                latest[place] = ordering
+            if let index = places[ordering.column] {
+                latest[index] = ordering
             } else {
                 places[ordering.column] = latest.count
                 latest.append(ordering)

@@ -22,20 +22,20 @@ extension SelectorCompiler {
         let function: ScalarFunction = try binder.markers.functions.choose(
             name, among: overloads, others: others, arguments, receiver: nil)
         let (parts, names): ([CompiledSelector], [String]) = try bound(operands, to: function)
-        let shown: String = "\(function.name)(\(names.joined(separator: ", ")))"
-        userCallNames[.call(name, selectors)] = shown
+        let callText: String = "\(function.name)(\(names.joined(separator: ", ")))"
+        userCallNames[.call(name, selectors)] = callText
         var selector: CompiledSelector = .call(function, parts)
         if let user = function.user, user.definition.isAggregate {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
             let tuple: ScalarFunction = .construction(of: .tuple(function.argumentTypes), partCount: parts.count)
             let state: AggregateFunction = try UserAggregateState.function(
                 of: user, binder.markers.functions.aggregateMemory, binder.markers.work)
-            selector = try aggregate(state, .call(tuple, parts), named: shown).selector
+            selector = try aggregate(state, .call(tuple, parts), named: callText).selector
         } else if function.user == nil, let native {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
-            selector = try aggregate(native, comparable(parts[0], function.argumentTypes[0]), named: shown).selector
+            selector = try aggregate(native, comparable(parts[0], function.argumentTypes[0]), named: callText).selector
         }
-        return CompiledItem(selector: selector, type: function.returnType, name: shown)
+        return CompiledItem(selector: selector, type: function.returnType, name: callText)
     }
 
     /// Sorts the sets and maps in a value that may come from a user-defined function, which returns them in Java's order.

@@ -163,7 +163,7 @@ package struct SelectorCompiler {
     private func fields(
         _ entries: [SelectorEntry], of definition: UserDefinedType
     ) throws(CQLError) -> [(Selector, CQLType)] {
-        var given: [String: Selector] = [:]
+        var fieldSelectors: [String: Selector] = [:]
         for entry in entries {
             guard case .column(let name) = entry.key else {
                 throw .invalid(
@@ -173,9 +173,9 @@ package struct SelectorCompiler {
                 throw .invalid(
                     message: "Unknown field '\(name)' in value of user defined type \(definition.name)")
             }
-            given[name] = entry.value
+            fieldSelectors[name] = entry.value
         }
-        return zip(definition.fieldNames, definition.fieldTypes).map { (given[$0] ?? .literal(.null), $1) }
+        return zip(definition.fieldNames, definition.fieldTypes).map { (fieldSelectors[$0] ?? .literal(.null), $1) }
     }
 
     private mutating func hinted(

@@ -33,13 +33,13 @@ package struct SchemaDifference: Equatable, Sendable {
         }
         compareTypes(name, before, after)
         compareFunctions(before, after)
-        func tell(_ change: SchemaChange.Change, _ table: TableDefinition) {
+        func addEvent(_ change: SchemaChange.Change, _ table: TableDefinition) {
             if table.isChangeLog { return }
             events.append(SchemaChange(change, keyspace: name, target: .table(table.name)))
         }
-        for table in tables.dropped { tell(.dropped, table) }
-        for table in tables.created { tell(.created, table) }
-        for table in tables.altered { tell(.updated, table.after) }
+        for table in tables.dropped { addEvent(.dropped, table) }
+        for table in tables.created { addEvent(.created, table) }
+        for table in tables.altered { addEvent(.updated, table.after) }
     }
 
     private mutating func compareFunctions(_ before: KeyspaceDefinition?, _ after: KeyspaceDefinition) {

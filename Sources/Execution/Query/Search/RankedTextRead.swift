@@ -25,20 +25,20 @@ struct RankedTextRead {
 
     func run() async throws {
         let (read, plan): (SelectRead, SelectPlan) = (search.read, search.plan)
-        let whole: [ReadCommand] = read.commands
-        guard let first = whole.first, !scorer.scoring.terms.isEmpty else { return }
-        guard plan.mayUseIndex(for: read) else { return try await search.readCandidates(whole) }
+        let allCommands: [ReadCommand] = read.commands
+        guard let first = allCommands.first, !scorer.scoring.terms.isEmpty else { return }
+        guard plan.mayUseIndex(for: read) else { return try await search.readCandidates(allCommands) }
         let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, first.partitions)
         if choices.contains(where: \.findsNothing) { return }
         let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []
         do {
             if let other = choices.first(where: { $0.use.index !== scorer.index }),
-                try await search.readIfFew(other, whole, purpose: "scoring all of them")
+                try await search.readIfFew(other, allCommands, purpose: "scoring all of them")
             {
                 return
             }
             let wanted: Int = read.run.missingRowCount
-            var rest: ArraySlice<ReadCommand> = whole[...]
+            var rest: ArraySlice<ReadCommand> = allCommands[...]
             while let command = rest.first, try await readBest(wanted, of: command, clauses) { rest.removeFirst() }
             if rest.isEmpty { return }
         } catch is PlacementMoved {
@@ -46,7 +46,7 @@ struct RankedTextRead {
         }
         search.context.trace?.add("Scoring all rows that have a term")
         read.run.discardSortBuffer()
-        read.setCommands(whole, endsInside: false)
+        read.setCommands(allCommands, endsInside: false)
         let all: IndexChoice = IndexChoice(
             use: IndexUse(index: scorer.index, checks: []), terms: [], clauses: clauses + scorer.query.clauses)
         try await IndexedRead(search.reader, read, plan, all, search.context).run()

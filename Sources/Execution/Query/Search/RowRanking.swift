@@ -64,13 +64,13 @@ extension SelectRun {
         for run in [self, other] {
             run.sortAndTrim()
             for (rank, row) in run.sortBuffer.rows.enumerated() {
-                let place: [UInt8] = Array(row.order.dropFirst(RowRanking.measureByteCount))
-                fused[place, default: (0, row.bytes)].score += 1 / (SelectRun.fusionConstant + Double(rank + 1))
+                let rowKey: [UInt8] = Array(row.order.dropFirst(RowRanking.measureByteCount))
+                fused[rowKey, default: (0, row.bytes)].score += 1 / (SelectRun.fusionConstant + Double(rank + 1))
             }
         }
         sortBuffer = SortBuffer()
-        for (place, row) in fused {
-            let order: [UInt8] = SelectorEvaluation.bigint(Int64(bitPattern: ~row.score.bitPattern)) + place
+        for (rowKey, row) in fused {
+            let order: [UInt8] = SelectorEvaluation.bigint(Int64(bitPattern: ~row.score.bitPattern)) + rowKey
             sortBuffer.append(order: order, bytes: row.bytes)
         }
         limits.replaceLimit(limit)

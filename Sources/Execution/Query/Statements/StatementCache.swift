@@ -44,31 +44,31 @@ package struct StatementCache {
 
     /// Returns the statement with this ID and marks it as recently used.
     package mutating func find(_ id: StatementID) -> PreparedStatement? {
-        guard let place = use(id) else { return nil }
-        return entries[place].statement
+        guard let index = use(id) else { return nil }
+        return entries[index].statement
     }
 
     /// Like `find`, but does not retain the statement, whose reference count is shared by all shards.
     mutating func identity(of id: StatementID) -> ObjectIdentifier? {
-        guard let place = use(id) else { return nil }
-        return entries[place].identity
+        guard let index = use(id) else { return nil }
+        return entries[index].identity
     }
 
     @inline(__always)
     private mutating func use(_ id: StatementID) -> Int? {
         let slot = Int(truncatingIfNeeded: id.low & 7)
-        var place: Int32 = memoIndexes[slot]
-        if place == StatementCache.none || memoIDs[slot] != id {
+        var index: Int32 = memoIndexes[slot]
+        if index == StatementCache.none || memoIDs[slot] != id {
             guard let known = entryIndexes[id] else { return nil }
-            place = known
+            index = known
             memoIDs[slot] = id
             memoIndexes[slot] = known
         }
-        if place != newest {
-            unlink(place)
-            linkAsNewest(place)
+        if index != newest {
+            unlink(index)
+            linkAsNewest(index)
         }
-        return Int(place)
+        return Int(index)
     }
 
     /// Inserts a statement as the most recently used, and returns the evicted statements, oldest first.
@@ -86,27 +86,27 @@ package struct StatementCache {
         let entry = Entry(
             statement: statement, identity: ObjectIdentifier(statement), ids: ids, byteCount: size,
             newer: StatementCache.none, older: StatementCache.none)
-        let place: Int32
+        let index: Int32
         if let reused = free.popLast() {
-            place = reused
-            entries[Int(place)] = entry
+            index = reused
+            entries[Int(index)] = entry
         } else {
-            place = Int32(truncatingIfNeeded: entries.count)
+            index = Int32(truncatingIfNeeded: entries.count)
             entries.append(entry)
         }
         byteCount += size
-        for id in ids { entryIndexes[id] = place }
-        linkAsNewest(place)
+        for id in ids { entryIndexes[id] = index }
+        linkAsNewest(index)
         return dropped
     }
 
     /// Removes the statements for which `isWanted` returns false.
     package mutating func keepOnly(_ isWanted: (PreparedStatement) -> Bool) {
-        var place: Int32 = oldest
-        while place != StatementCache.none {
-            let next: Int32 = entries[Int(place)].newer
-            if let statement = entries[Int(place)].statement, !isWanted(statement) { remove(at: place) }
-            place = next
+        var index: Int32 = oldest
+        while index != StatementCache.none {
+            let next: Int32 = entries[Int(index)].newer
+            if let statement = entries[Int(index)].statement, !isWanted(statement) { remove(at: index) }
+            index = next
         }
     }
 
@@ -117,7 +117,7 @@ package struct StatementCache {
     }
 
     private mutating func remove(_ id: StatementID) {
-        if let place = entryIndexes[id] { remove(at: place) }
+        if let index = entryIndexes[id] { remove(at: index) }
     }
 
     private mutating func remove(at place: Int32) {

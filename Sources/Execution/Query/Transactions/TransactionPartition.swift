@@ -76,17 +76,17 @@ struct TransactionPartition {
         branch: Int, over found: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, earliest: Int64,
         _ entropy: any Entropy
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
-        var whole: PartitionWork = work(of: steps[branch])
-        if whole.steps.isEmpty { return ([], []) }
-        var timestamp: Int64 = max(earliest, try deletedTimes[branch].time(after: snapshot.pages[0], of: whole))
+        var branchWork: PartitionWork = work(of: steps[branch])
+        if branchWork.steps.isEmpty { return ([], []) }
+        var timestamp: Int64 = max(earliest, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
         var (current, written): (StoredPartition, StoredPartition) = (found, StoredPartition())
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {
-            whole.steps[index] = try bound(step, to: bindings, current)
+            branchWork.steps[index] = try bound(step, to: bindings, current)
             // Ten list paths fit in a microsecond. The last must not exceed `timestamp`; the next write is later.
             let listPlaces: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPathCount() / 10)
-            var own: PartitionWork = PartitionWork(table: table, key: key, steps: [whole.steps[index]])
+            var own: PartitionWork = PartitionWork(table: table, key: key, steps: [branchWork.steps[index]])
                 .written(at: timestamp, tie: 0, entropy, isDecided: true)
             own.steps[0].listPathSource = listPlaces
             timestamp += TransactionPartition.microsecondsPerStep
@@ -98,11 +98,11 @@ struct TransactionPartition {
             try current.merge(change)
             isEmpty = false
         }
-        if isEmpty { return ([], whole.steps) }
-        whole.mutation = try encoded(written)
+        if isEmpty { return ([], branchWork.steps) }
+        branchWork.mutation = try encoded(written)
         var image: StoredPartition = found
         image.rows = found.rows.filter { written.rows[$0.key] != nil }
-        return (try whole.encoded(after: image), whole.steps)
+        return (try branchWork.encoded(after: image), branchWork.steps)
     }
 
     /// The cost in `WorkMeter` units. A range or partition deletion visits all rows.
@@ -116,18 +116,19 @@ struct TransactionPartition {
     private func bound(_ step: Step, to bindings: Bindings, _ current: StoredPartition) throws -> ModificationExecution
     {
         let plan: ModificationPlan = step.execution.plan
-        var own: Bindings = step.execution.bindings
-        (own.values, own.work) = (bindings.values, bindings.work)
+        var stepBindings: Bindings = step.execution.bindings
+        (stepBindings.values, stepBindings.work) = (bindings.values, bindings.work)
         if !step.storedValues.isEmpty {
             // The step gets a copy of all values.
-            try own.work.add(64 * own.values.count)
+            try stepBindings.work.add(64 * stepBindings.values.count)
             let clustering: [UInt8]? = plan.namesRows ? try step.execution.clusteringKeys().first : nil
-            let position: CurrentPosition = try current.position(clustering, work(of: []), now: own.nowSeconds)
+            let position: CurrentPosition = try current.position(clustering, work(of: []), now: stepBindings.nowSeconds)
             for stored in step.storedValues {
-                own.values[stored.slot] = try position.array(stored.column, own.work).map(TermValue.bytes) ?? .null
+                stepBindings.values[stored.slot] =
+                    try position.array(stored.column, stepBindings.work).map(TermValue.bytes) ?? .null
             }
         }
-        return ModificationExecution(plan: plan, bindings: own, times: step.execution.times)
+        return ModificationExecution(plan: plan, bindings: stepBindings, times: step.execution.times)
     }
 
     private func encoded(_ partition: StoredPartition) throws -> [UInt8] {

@@ -51,17 +51,19 @@ final class TransactionRun: @unchecked Sendable {
     ) throws {
         try TransactionRun.checkAvailability(on: executor)
         try executor.rejectWriteIfStale(context)
-        let own: RequestContext = context.forTransaction
-        guard own.serialConsistency.isSerial else {
+        let transactionContext: RequestContext = context.forTransaction
+        guard transactionContext.serialConsistency.isSerial else {
             throw CQLError.invalid(message: "The serial consistency of a transaction must be SERIAL or LOCAL_SERIAL")
         }
-        (self.plan, self.executor, self.context) = (plan, executor, own)
+        (self.plan, self.executor, self.context) = (plan, executor, transactionContext)
         sentContext = context
         (self.text, budget) = (text, TransactionBudget(executor.time))
         levels = DecisionLevels(
-            serial: own.serialConsistency, commit: plan.isReadOnly ? .any : own.consistency,
+            serial: transactionContext.serialConsistency,
+            commit: plan.isReadOnly ? .any : transactionContext.consistency,
             schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout)
-        bindings = executor.bindings(values + Array(repeating: .null, count: plan.slotCount - values.count), own)
+        bindings = executor.bindings(
+            values + Array(repeating: .null, count: plan.slotCount - values.count), transactionContext)
         outcome = try TransactionOutcome(plan, text, values, bindings, role: context.login?.principal.role)
         try checkMasks()
         let deadline: Deadline = budget.evaluationDeadline()
@@ -148,11 +150,11 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func partition(_ table: CompiledTable, _ key: [UInt8]) throws(CQLError) -> Int {
-        let place: PartitionWork.PartitionID = PartitionWork.PartitionID(table: ObjectIdentifier(table), key: key)
-        if let index = indexes[place] { return index }
+        let partitionID: PartitionWork.PartitionID = PartitionWork.PartitionID(table: ObjectIdentifier(table), key: key)
+        if let index = indexes[partitionID] { return index }
         try TransactionRun.check(
             partitionCount: partitions.count + 1, keyByteCount: partitions.reduce(key.count) { $0 + $1.key.count })
-        indexes[place] = partitions.count
+        indexes[partitionID] = partitions.count
         partitions.append(TransactionPartition(table, key: key, branchCount: plan.branches.count))
         return partitions.count - 1
     }
@@ -233,9 +235,11 @@ final class TransactionRun: @unchecked Sendable {
     private func evaluate(_ snapshots: [PartitionSnapshot]) throws -> Evaluation {
         var bindings: Bindings = self.bindings
         bindings.work = WorkMeter()
-        let found: [StoredPartition] = try partitions.indices.map { try StoredPartition(snapshots[$0].pages[0]) }
+        let storedPartitions: [StoredPartition] = try partitions.indices.map {
+            try StoredPartition(snapshots[$0].pages[0])
+        }
         var evaluation: Evaluation = Evaluation(mutations: Array(repeating: [], count: partitions.count))
-        let results: [QueryRows] = try results(found, snapshots, warnings: &evaluation.warnings)
+        let results: [QueryRows] = try results(storedPartitions, snapshots, warnings: &evaluation.warnings)
         for (variable, rows) in zip(plan.variables, results) {
             try TransactionRun.assign(rows, to: variable, &bindings)
         }
@@ -255,7 +259,7 @@ final class TransactionRun: @unchecked Sendable {
         for (index, partition) in partitions.enumerated() {
             guard let branch, !partition.steps[branch].isEmpty else { continue }
             let written: (mutation: [UInt8], executed: [ModificationExecution]) = try partition.write(
-                branch: branch, over: found[index], snapshots[index], bindings, earliest: timestamp,
+                branch: branch, over: storedPartitions[index], snapshots[index], bindings, earliest: timestamp,
                 executor.host.entropy)
             byteCount += written.mutation.count
             try TransactionRun.check(writtenByteCount: byteCount)

@@ -132,8 +132,8 @@ public struct ClusterTopology: Sendable {
             let index: Int = ring[(start + step) % ring.count].node
             let node: ClusterNode = nodes[index]
             let center: String = node.dataCenter
-            let wanted: Int = min(factors[center] ?? 0, nodeCounts[center] ?? 0)
-            guard counts[center, default: 0] < wanted, seen.insert(index).inserted else { continue }
+            let targetCount: Int = min(factors[center] ?? 0, nodeCounts[center] ?? 0)
+            guard counts[center, default: 0] < targetCount, seen.insert(index).inserted else { continue }
             let hasEveryRack: Bool = racks[center, default: []].count == rackCounts[center]
             if !hasEveryRack, racks[center, default: []].contains(node.rack) {
                 skipped[center, default: []].append(index)
@@ -143,7 +143,7 @@ public struct ClusterTopology: Sendable {
             chosen.append(index)
             counts[center, default: 0] += 1
             // Once every rack has a replica, the skipped nodes come next.
-            while racks[center]?.count == rackCounts[center], counts[center, default: 0] < wanted,
+            while racks[center]?.count == rackCounts[center], counts[center, default: 0] < targetCount,
                 let waiting = skipped[center], !waiting.isEmpty
             {
                 chosen.append(waiting[0])

@@ -24,15 +24,15 @@ struct ControlConnection: Sendable {
     {
         let (signals, source) = AsyncStream.makeStream(
             of: Signal.self, bufferingPolicy: .bufferingNewest(signalLimit))
-        var wanted: ConnectionOptions = options
-        wanted.eventTypes = [.topologyChange, .statusChange, .schemaChange]
-        wanted.onEvent = { source.yield(.event($0)) }
-        wanted.onClose = {
+        var controlOptions: ConnectionOptions = options
+        controlOptions.eventTypes = [.topologyChange, .statusChange, .schemaChange]
+        controlOptions.onEvent = { source.yield(.event($0)) }
+        controlOptions.onClose = {
             source.yield(.closed)
             source.finish()
         }
         let connection = try await CQLConnection.connect(
-            to: address, on: host.loops[0], network: host.network, options: wanted)
+            to: address, on: host.loops[0], network: host.network, options: controlOptions)
         return ControlConnection(connection: connection, signals: signals, port: address.port)
     }
 

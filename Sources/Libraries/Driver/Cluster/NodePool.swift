@@ -131,9 +131,9 @@ final class NodePool: Sendable {
             if isOpen { continue }
             var wanted: ConnectionOptions = options.connection
             wanted.onClose = { [weak self] in self?.connectionEnded() }
-            let made: CQLConnection
+            let newConnection: CQLConnection
             do {
-                made = try await CQLConnection.connect(
+                newConnection = try await CQLConnection.connect(
                     to: address, on: host.loops[(loopOffset + index) % host.loops.count], network: host.network,
                     options: wanted)
             } catch {
@@ -143,11 +143,11 @@ final class NodePool: Sendable {
             // Another task may have connected first, or the session may have been closed meanwhile.
             let isKept: Bool = state.withLock { state in
                 if state.isClosed || state.connections[index]?.isOpen == true { return false }
-                state.connections[index] = made
+                state.connections[index] = newConnection
                 state.lastFailure = nil
                 return true
             }
-            if isKept { options.onNotice?(.connected(address)) } else { made.close() }
+            if isKept { options.onNotice?(.connected(address)) } else { newConnection.close() }
         }
         return isUp
     }

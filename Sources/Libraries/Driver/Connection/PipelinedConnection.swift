@@ -176,13 +176,13 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
             case .rejected(let fault, _, _), .broken(let fault, _):
                 fail(.malformedResponse(fault.error.message))
             case .unsupportedVersion(let server):
-                let words = "it responds with protocol version \(server.number)"
+                let reason = "it responds with protocol version \(server.number)"
                 if handshake == nil {
-                    fail(.malformedResponse(words))
+                    fail(.malformedResponse(reason))
                 } else if let stranger = rest.first.flatMap({ ForeignProtocol(firstByte: $0) }) {
                     fail(.unreachable(address, .failed(code: 0, reason: stranger.description)))
                 } else {
-                    finish(.versionRefused(message: words))
+                    finish(.versionRefused(message: reason))
                 }
             }
         }

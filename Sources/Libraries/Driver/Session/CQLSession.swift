@@ -169,10 +169,10 @@ public final class CQLSession: Sendable {
 
     /// Returns the cached prepared statement for this text and the current keyspace, preparing it on first use.
     package func prepared(_ text: String) async throws -> PreparedStatement {
-        let place: String? = keyspace
-        if let known = statements.find(text, keyspace: place) { return known }
+        let currentKeyspace: String? = keyspace
+        if let known = statements.find(text, keyspace: currentKeyspace) { return known }
         let made = try await prepare(text)
-        statements.insert(made, text: text, keyspace: place)
+        statements.insert(made, text: text, keyspace: currentKeyspace)
         return made
     }
 }

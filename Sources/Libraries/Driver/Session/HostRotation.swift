@@ -125,16 +125,16 @@ final class HostRotation: Sendable, RequestTransport {
     private func ensureConnected(_ index: Int, _ slot: Slot) async throws -> CQLConnection {
         if let connection = slot.connection, connection.isOpen { return connection }
         let loop: any Loop = host.loops[index % host.loops.count]
-        let made = try await CQLConnection.connect(
+        let newConnection = try await CQLConnection.connect(
             to: slot.address, on: loop, network: host.network, options: options.connection)
         // Another task may have connected first, or the session may have been closed meanwhile.
         let kept: CQLConnection? = state.withLock { state in
             if state.isClosed { return nil }
             if let present = state.slots[index].connection, present.isOpen { return present }
-            state.slots[index].connection = made
-            return made
+            state.slots[index].connection = newConnection
+            return newConnection
         }
-        if kept !== made { made.close() }
+        if kept !== newConnection { newConnection.close() }
         guard let kept else { throw ClientError.connectionClosed(nil) }
         return kept
     }

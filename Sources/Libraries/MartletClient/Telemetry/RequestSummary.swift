@@ -21,9 +21,9 @@ struct RequestSummary: Equatable {
             maxSplits: RequestSummary.wordLimit, omittingEmptySubsequences: true
         ) { $0.isWhitespace || $0 == "(" || $0 == ";" }
         self.operation = words.first?.uppercased() ?? ""
-        let place: Int? = words.firstIndex { RequestSummary.targetKeywords.contains($0.lowercased()) }
+        let keywordIndex: Int? = words.firstIndex { RequestSummary.targetKeywords.contains($0.lowercased()) }
         let fillers: Set<String> = ["if", "not", "exists"]
-        self.target = place.flatMap { words[($0 + 1)...].first { !fillers.contains($0.lowercased()) } }
+        self.target = keywordIndex.flatMap { words[($0 + 1)...].first { !fillers.contains($0.lowercased()) } }
             .map { String($0.prefix(RequestSummary.targetLimit)) }
     }
 

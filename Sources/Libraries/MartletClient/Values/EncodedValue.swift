@@ -95,8 +95,8 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
     }
 
     func typeMismatch(_ given: String) -> ClientError {
-        let place: String = codingPath.isEmpty ? "" : " at \(PartKey.text(codingPath))"
-        return .invalidValue("\(given)\(place) is not a value of type \(type.cqlName)")
+        let pathSuffix: String = codingPath.isEmpty ? "" : " at \(PartKey.text(codingPath))"
+        return .invalidValue("\(given)\(pathSuffix) is not a value of type \(type.cqlName)")
     }
 
     // MARK: Parts

@@ -148,9 +148,9 @@ final class ArchiveWriter: @unchecked Sendable {
 
     private func flush() async throws(CancellationError) {
         let (now, nanoseconds): (Int64, UInt64) = (context.now, context.host.time.monotonicNanoseconds)
-        var fault: String? = clockFault(now, nanoseconds)
+        var gapReason: String? = clockFault(now, nanoseconds)
         let after: Int64 = drained
-        drained = fault == nil ? max(now, after + 1) : now
+        drained = gapReason == nil ? max(now, after + 1) : now
         reading = (now, nanoseconds)
         var batch: ArchiveBuffer.Batch = buffer.drain(through: drained)
         let byteCount: Int = batch.blocks.reduce(0) { $0 + $1.count }
@@ -163,11 +163,11 @@ final class ArchiveWriter: @unchecked Sendable {
         definitions = definitions.suffix(1)
         definitionsLostFrom = metadataFault == nil ? .max : drained
         if batch.latest > context.now + ArchiveBuffer.clockToleranceMicroseconds {
-            fault = fault ?? "clock was set back"
+            gapReason = gapReason ?? "clock was set back"
         }
-        if let fault {
+        if let gapReason {
             for index in definitions.indices { definitions[index].version.microseconds = now }
-            return leaveGap(.clock, "The node's \(fault), so its writes cannot be dated.")
+            return leaveGap(.clock, "The node's \(gapReason), so its writes cannot be dated.")
         }
         if case let through = min(drained, lostFrom - 1), through > after {
             try await upload(&batch, versions, after: after, through: through)

@@ -145,7 +145,7 @@ final class JobRun: Sendable {
     private func follow(_ first: TaskRequest, on node: NodeID) async throws -> TaskStatus {
         let time: any TimeSource = context.host.time
         var request: TaskRequest = first
-        var heard: UInt64 = time.monotonicNanoseconds
+        var lastResponseNanoseconds: UInt64 = time.monotonicNanoseconds
         var pause: Duration = .milliseconds(20)
         while context.liveness.isAlive(node) {
             let body: [UInt8] = request.bytes
@@ -156,9 +156,9 @@ final class JobRun: Sendable {
                     bytes: try await context.messenger.request(.backupTask, body, to: node, timeout: timeout))
                 state.withLock { $0.nodes[node] = status.progress }
                 if status.hasEnded { return status }
-                (request.input, heard) = (.null, time.monotonicNanoseconds)
+                (request.input, lastResponseNanoseconds) = (.null, time.monotonicNanoseconds)
             } catch {
-                if time.monotonicNanoseconds &- heard > JobRun.responseTimeoutNanoseconds {
+                if time.monotonicNanoseconds &- lastResponseNanoseconds > JobRun.responseTimeoutNanoseconds {
                     return TaskStatus(failure: .unavailable("It does not take its task: \(error)."))
                 }
             }

@@ -116,15 +116,15 @@ struct BackupRepository: Sendable {
         throw corrupt(key, "is truncated")
     }
 
-    /// Passes an SSTable to `take` in chunks, each with its offset. The chunks are verified only once this method
+    /// Passes an SSTable to `receive` in chunks, each with its offset. The chunks are verified only once this method
     /// returns. A retry starts again at offset 0.
     ///
     /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt. The object
     ///   is then marked as corrupt.
     func download(
-        _ object: BackupObject, throttle: ByteThrottle? = nil, _ take: ([UInt8], Int) async throws -> Void
+        _ object: BackupObject, throttle: ByteThrottle? = nil, _ receive: ([UInt8], Int) async throws -> Void
     ) async throws {
-        do { try await retrying { try await transfer(object, throttle, take) } } catch {
+        do { try await retrying { try await transfer(object, throttle, receive) } } catch {
             guard BackupError(error).kind == .corrupt, let warning = await markCorrupt([object.key]) else {
                 throw error
             }
@@ -133,7 +133,7 @@ struct BackupRepository: Sendable {
     }
 
     private func transfer(
-        _ object: BackupObject, _ throttle: ByteThrottle?, _ take: ([UInt8], Int) async throws -> Void
+        _ object: BackupObject, _ throttle: ByteThrottle?, _ receive: ([UInt8], Int) async throws -> Void
     ) async throws {
         var checksum: UInt32 = 0
         for offset in stride(from: 0, to: object.byteCount, by: BackupRepository.readByteCount) {
@@ -141,7 +141,7 @@ struct BackupRepository: Sendable {
             try await throttle?.acquire(count)
             let bytes: [UInt8] = try await get(object.key, count, at: offset)
             checksum = await Checksum.yieldingCRC32C(bytes, seed: checksum)
-            try await take(bytes, offset)
+            try await receive(bytes, offset)
         }
         guard checksum == object.crc32c else { throw corrupt(object.key, "has a wrong checksum") }
     }

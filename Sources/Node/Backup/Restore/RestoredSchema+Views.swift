@@ -16,22 +16,22 @@ extension RestoredSchema {
             throw BackupError.invalid(
                 "The backup of \(saved.name) has materialized views. Finish the upgrade of this cluster first.")
         }
-        var taken: Set<String> = Set(keyspace.tables.keys)
+        var usedNames: Set<String> = Set(keyspace.tables.keys)
         // A cluster restore maps permissions by name, so views keep their names, and an existing name is a conflict.
         if scope != .cluster, let live = metadata.schema.keyspace(name) {
-            taken.formUnion(Set(live.tables.keys).subtracting(live.views(replacedBy: keyspace).map(\.name)))
+            usedNames.formUnion(Set(live.tables.keys).subtracting(live.views(replacedBy: keyspace).map(\.name)))
         }
         for base in keyspace.sortedTables {
             guard let original = saved.tables.values.first(where: { $0.id == source(of: base) }) else { continue }
             // A renamed view must not take the name of one that comes later.
             let reserved: Set<String> = base.name == original.name ? Set(saved.tables.keys) : []
             for var view in saved.views(of: original) {
-                if base.name != original.name || taken.contains(view.name) {
+                if base.name != original.name || usedNames.contains(view.name) {
                     // Leave space for the number that makes the name unique.
                     let wanted: Substring = "\(base.name)_\(view.name)".prefix(SchemaNames.maximumTableNameLength - 8)
-                    view.name = SchemaNames.freeName(String(wanted), taken.union(reserved))
+                    view.name = SchemaNames.freeName(String(wanted), usedNames.union(reserved))
                 }
-                taken.insert(view.name)
+                usedNames.insert(view.name)
                 view.id = makeID()
                 view.view?.baseID = base.id
                 for hidden in TableOptions.historyExtensionNames { view.options.extensions[hidden] = nil }

@@ -22,7 +22,7 @@ struct RestoredSchema: Sendable, Equatable {
     mutating func add(_ saved: KeyspaceDefinition, live: KeyspaceDefinition?, makeID: () -> UUID) throws {
         var keyspace: KeyspaceDefinition = saved
         let staying: [TableDefinition] = live?.sortedTables.filter { saved.tables[$0.name] == nil } ?? []
-        var taken: Set<String> = Set(staying.flatMap { $0.indexes.map(\.index.name) })
+        var usedNames: Set<String> = Set(staying.flatMap { $0.indexes.map(\.index.name) })
         // A renamed index must not take the name of one that comes later.
         let reserved: [String] = saved.tables.filter { $0.key == $0.value.name }.values.flatMap(\.indexes).map(
             \.index.name)
@@ -30,11 +30,12 @@ struct RestoredSchema: Sendable, Equatable {
             var columns: [ColumnDefinition] = source.columns
             for (place, column) in columns.enumerated() {
                 for (position, index) in column.indexes.enumerated() {
-                    let isKept: Bool = name == source.name && !taken.contains(index.name)
+                    let isKept: Bool = name == source.name && !usedNames.contains(index.name)
                     let chosen: String =
-                        isKept ? index.name : SchemaNames.freeName("\(name)_\(column.name)_idx", taken.union(reserved))
+                        isKept
+                        ? index.name : SchemaNames.freeName("\(name)_\(column.name)_idx", usedNames.union(reserved))
                     columns[place].indexes[position].name = chosen
-                    taken.insert(chosen)
+                    usedNames.insert(chosen)
                 }
             }
             var table: TableDefinition = source.replacingColumns(columns)

@@ -32,7 +32,7 @@ struct NodeBackup {
     func perform() async throws -> JSONValue {
         let order: BackupOrder = try BackupOrder(json: task.input)
         let catalog: BackupCatalog = try await readCatalog(order.catalog)
-        let began: Int64 = context.now
+        let beganMicroseconds: Int64 = context.now
         var waiting: [Captured] = try await capture(catalog, order).reversed()
         task.hold?.release()
         // A cancellation releases the hold early.
@@ -63,7 +63,7 @@ struct NodeBackup {
                     + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
         }
         let part: BackupPart = BackupPart(
-            node: context.local, beganMicroseconds: began, capturedMicroseconds: ended, sentByteCount: sent,
+            node: context.local, beganMicroseconds: beganMicroseconds, capturedMicroseconds: ended, sentByteCount: sent,
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json

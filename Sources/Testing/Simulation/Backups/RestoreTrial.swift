@@ -105,13 +105,13 @@ struct RestoreTrial: Sendable {
         }
     }
 
-    private func check(_ index: Int, _ place: String, read: (String) async throws -> [Row]?) async throws {
+    private func check(_ index: Int, _ location: String, read: (String) async throws -> [Row]?) async throws {
         let (source, keyspace, name): (BackupWorkload.Table, String, String) = tables[index]
         let began: Int64 = session.clock.wallMicroseconds
         guard let rows = try await read("SELECT \(source.columns) FROM \(keyspace).\(name)") else { return }
         let violation: Violation? = try workload.violation(
             in: rows, of: source, point: point.microseconds, reading: began...session.clock.wallMicroseconds,
-            subject: "\(keyspace).\(name) \(place)")
+            subject: "\(keyspace).\(name) \(location)")
         if let violation { throw OperatorFailure(violation: violation) }
     }
 }

@@ -107,8 +107,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
             let operation: Operation<Model.Action, Model.Result> = history[index]
             var shorter: History = history
             shorter.remove(at: index)
-            let isSound: Bool = operation.result.map { Model.isObservation(operation.action, $0) } ?? false
-            if isSound, example.before.allSatisfy({ search(shorter, from: $0) == false }) { history = shorter }
+            let isObservation: Bool = operation.result.map { Model.isObservation(operation.action, $0) } ?? false
+            if isObservation, example.before.allSatisfy({ search(shorter, from: $0) == false }) { history = shorter }
             index -= 1
         }
         return Counterexample(before: example.before, history: history)

@@ -98,13 +98,13 @@ package struct QuorumVisibilityChecker: Sendable {
         _ read: Operation<RowAction, RowResult>, _ floor: Floor, _ history: RowHistory, _ subject: String
     ) -> Violation {
         let newer = history.first { $0.action.timestamp == floor.timestamp }
-        var shown: RowHistory = [read, floor.witness]
-        if let newer { shown.append(newer) }
+        var evidence: RowHistory = [read, floor.witness]
+        if let newer { evidence.append(newer) }
         if case .found(let value, let timestamp) = read.result {
-            shown += history.filter { $0.action == .write(value: value, timestamp: timestamp) }
+            evidence += history.filter { $0.action == .write(value: value, timestamp: timestamp) }
         }
         var numbers: Set<Int> = []
-        shown = shown.filter { numbers.insert($0.number).inserted }.sorted { $0.invoked < $1.invoked }
+        evidence = evidence.filter { numbers.insert($0.number).inserted }.sorted { $0.invoked < $1.invoked }
         let rule: Rule
         let reason: String
         if newer?.action.isDelete == true, read.result != .absent {
@@ -117,6 +117,6 @@ package struct QuorumVisibilityChecker: Sendable {
             rule = .quorumWriteIsVisible
             reason = "a QUORUM read does not see a write that was acknowledged before it began"
         }
-        return Violation(rule, subject: subject, reason: reason, history: shown.map(\.description))
+        return Violation(rule, subject: subject, reason: reason, history: evidence.map(\.description))
     }
 }

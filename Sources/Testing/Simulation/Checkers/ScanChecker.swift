@@ -109,7 +109,7 @@ package struct ScanChecker: Sendable {
             } else {
                 return nil
             }
-            let shown: TableHistory = changes.filter { operation in
+            let relevant: TableHistory = changes.filter { operation in
                 switch operation.action {
                 case .insert(let row), .delete(let row): row == wrong[0]
                 case .truncate: scan.returned.map { operation.invoked < $0 } ?? true
@@ -120,7 +120,7 @@ package struct ScanChecker: Sendable {
                 .scansAreComplete, subject: subject,
                 reason: reason + ", \(wrong.prefix(5).map(String.init).joined(separator: ", "))"
                     + (wrong.count > 5 ? " and \(wrong.count - 5) more" : ""),
-                history: (shown + [scan]).sorted { $0.invoked < $1.invoked }.map(\.description))
+                history: (relevant + [scan]).sorted { $0.invoked < $1.invoked }.map(\.description))
         default: return nil
         }
     }

@@ -83,11 +83,11 @@ package struct FaultPlan: Sendable, Equatable {
         _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
     ) -> FaultPlan {
         let duration: Int = 200 + generator.below(2_000)
-        let damage = FaultEvent(
+        let event = FaultEvent(
             startMilliseconds: generator.below(max(1, lengthMilliseconds - duration)),
             durationMilliseconds: duration,
             fault: .corruption(node: generator.below(nodeCount), seed: generator.next()))
-        return FaultPlan(events + [damage])
+        return FaultPlan(events + [event])
     }
 
     /// Generates up to three short faults and some compactions, to accompany one operator step.

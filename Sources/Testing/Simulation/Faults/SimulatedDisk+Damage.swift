@@ -12,7 +12,7 @@ extension SimulatedDisk {
     func corruptFiles(_ seed: UInt64) -> [String] {
         var generator = SeededGenerator(seed: seed)
         var candidates: [String] = files().filter { size(of: $0) > 0 }
-        var words: [String] = []
+        var descriptions: [String] = []
         for _ in 0..<(1 + generator.below(6)) where !candidates.isEmpty {
             let path: String = candidates[generator.below(candidates.count)]
             let stem: Substring = SimulatedDisk.stem(path)
@@ -21,13 +21,13 @@ extension SimulatedDisk {
             if generator.oneIn(3) {
                 let start: Int = offset / SimulatedDisk.sectorByteCount * SimulatedDisk.sectorByteCount
                 markUnreadable(start..<(start + SimulatedDisk.sectorByteCount), in: path)
-                words.append("\(path) cannot be read from \(start) on")
+                descriptions.append("\(path) cannot be read from \(start) on")
             } else {
                 flipBit(generator.below(8), ofByte: offset, in: path)
-                words.append("\(path) has another bit at \(offset)")
+                descriptions.append("\(path) has another bit at \(offset)")
             }
         }
-        return words
+        return descriptions
     }
 
     private static func stem(_ path: String) -> Substring {

@@ -77,9 +77,9 @@ struct StorageActions {
     }
 
     /// Kills nodes, lets the closure modify their disks, and returns when they count toward ALL again.
-    private func lose(on nodes: [Int], _ damage: (Int) -> Void) async throws {
+    private func lose(on nodes: [Int], _ destroyData: (Int) -> Void) async throws {
         try await site.whileDown(nodes) {
-            for node in nodes { damage(node) }
+            for node in nodes { destroyData(node) }
             // No write that the node has acknowledged may still be waiting for its quorum when the node heals.
             await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
         }

@@ -57,10 +57,11 @@ package final class OperatorRun: @unchecked Sendable {
         let factors: [ClusterShape.Factor] = plan.layout.datacenters.map {
             .init(datacenter: $0.name, count: $0.factor)
         }
-        let places: [ClusterShape.NodeLocation] = plan.nodeDatacenters.map { .init(datacenter: $0, rack: "rack1") }
+        let locations: [ClusterShape.NodeLocation] = plan.nodeDatacenters.map { .init(datacenter: $0, rack: "rack1") }
         let violations: [Violation] = site.traffic.violations + site.violations
         var report = RunReport(
-            seed: cluster.world.seed, shape: ClusterShape(places: places, factors: factors, knowsDatacenters: true),
+            seed: cluster.world.seed,
+            shape: ClusterShape(locations: locations, factors: factors, knowsDatacenters: true),
             work: plan.workloads, operationCount: site.clock.operationCount, plan: FaultPlan(console.faults),
             violations: violations, undecided: site.traffic.all.flatMap(\.undecided),
             trace: cluster.world.traceHash ^ cluster.clients.record.hash,

@@ -31,7 +31,7 @@ package struct RunReport: Sendable {
         let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
         let restores: String = restoreCounts.map { "restores \($0.backups) as-of \($0.times) " } ?? ""
         return
-            "seed \(seed) \(hasPassed ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.replicationSummary) "
+            "seed \(seed) \(hasPassed ? "ok" : "FAILED") nodes \(shape.nodeCount) rf \(shape.replicationSummary) "
             + "work \(kinds) \(steps)\(restores)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 

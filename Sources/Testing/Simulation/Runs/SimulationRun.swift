@@ -77,13 +77,14 @@ package final class SimulationRun: @unchecked Sendable {
         let drawn = FaultPlan.drawn(
             &generator, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
         var plan: FaultPlan = options.plan ?? drawn
-        var damage = SeededGenerator(seed: seed ^ 0xDA3A_6ED0_F11E_5EED)
+        var corruptionGenerator = SeededGenerator(seed: seed ^ 0xDA3A_6ED0_F11E_5EED)
         let isDamaging: Bool =
             options.injectsCorruption
-            ?? (damage.oneIn(5) && options.plan == nil && options.nodeCount == nil && options.layout == nil)
+            ?? (corruptionGenerator.oneIn(5) && options.plan == nil && options.nodeCount == nil
+                && options.layout == nil)
         if isDamaging, shape.survivesLoss, spareCount == 0 {
             plan = plan.addingCorruption(
-                &damage, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
+                &corruptionGenerator, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
         }
         (self.options, self.plan, self.shape, self.kinds) = (options, plan, shape, kinds)
         if kinds.contains(.access) { settings.merge(AccessWorkload.settings) { $1 } }

@@ -62,10 +62,10 @@ struct AccessDirectory: Sendable {
 
     private func toggle(_ right: AccessPermission, of role: String) -> AccessStatement {
         let fact = AccessFact.permission(role, right)
-        let words: String = (right.isWrite ? "MODIFY" : "SELECT") + " ON sim.\(right.table)"
+        let privilege: String = (right.isWrite ? "MODIFY" : "SELECT") + " ON sim.\(right.table)"
         return holds(fact)
-            ? AccessStatement("REVOKE \(words) FROM \(role)", [fact: 0], isRestricting: true)
-            : AccessStatement("GRANT \(words) TO \(role)", [fact: 1], isRestricting: false)
+            ? AccessStatement("REVOKE \(privilege) FROM \(role)", [fact: 0], isRestricting: true)
+            : AccessStatement("GRANT \(privilege) TO \(role)", [fact: 1], isRestricting: false)
     }
 
     private func toggle(_ user: String, in group: String) -> AccessStatement {

@@ -34,9 +34,9 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
     package var schema: [String] { ["CREATE TABLE registers (k int PRIMARY KEY, v bigint)"] }
 
     package func act(_ client: WorkloadClient) async {
-        let place: Int = client.generator.below(present.count)
-        if recorder.history(of: present[place]).count >= operationLimit { present[place] = (present.max() ?? 0) + 1 }
-        let key: Int = present[place]
+        let slot: Int = client.generator.below(present.count)
+        if recorder.history(of: present[slot]).count >= operationLimit { present[slot] = (present.max() ?? 0) + 1 }
+        let key: Int = present[slot]
         let known: Int64? = lastSeen[key]
         let action: Register.Action
         switch client.generator.below(10) {

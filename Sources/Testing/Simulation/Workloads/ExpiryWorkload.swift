@@ -71,19 +71,20 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
     ) -> Operation<ExpiringAction, RowResult>? {
         let start: UInt64 = operation.invoked.nanoseconds
         let end: UInt64 = operation.returned?.nanoseconds ?? clock.nanoseconds
-        guard let shown = clocks[operation.node - 1].seconds(from: start, to: end) else { return nil }
-        let latest: Int64 = clocks.compactMap { $0.seconds(from: 0, to: end)?.upperBound }.max() ?? shown.upperBound
+        guard let clockSeconds = clocks[operation.node - 1].seconds(from: start, to: end) else { return nil }
+        let latest: Int64 =
+            clocks.compactMap { $0.seconds(from: 0, to: end)?.upperBound }.max() ?? clockSeconds.upperBound
         let action: ExpiringAction
         switch operation.action {
         case .write(let value, let timestamp, let seconds):
             // A node whose slow clock is outvoted uses its peers' time, so the upper bound is the latest clock.
             let expires: ClosedRange<Int64>? = seconds.map {
-                shown.lowerBound + Int64($0)...latest + Int64($0)
+                clockSeconds.lowerBound + Int64($0)...latest + Int64($0)
             }
             action = .write(value: value, timestamp: timestamp, expires: expires)
         case .delete(let timestamp): action = .delete(timestamp: timestamp)
         case .read:
-            action = .read(now: shown, latest: latest)
+            action = .read(now: clockSeconds, latest: latest)
         }
         return Operation(
             number: operation.number, client: operation.client, node: operation.node, action: action,

@@ -149,11 +149,11 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
 
     /// - Returns: whether the change was acknowledged.
     private func send(
-        _ text: String, _ values: [(any CQLEncodable)?], _ words: String, _ reach: Reach, _ node: Int,
+        _ text: String, _ values: [(any CQLEncodable)?], _ description: String, _ reach: Reach, _ node: Int,
         _ client: WorkloadClient
     ) async -> Bool {
         _ = clock.nextOperation()
-        let request = "\(table) \(words) at \(reach.name) on node\(node + 1)"
+        let request = "\(table) \(description) at \(reach.name) on node\(node + 1)"
         let isPrepared: Bool = !client.generator.oneIn(4)
         switch await client.send(text, values, LedgerWorkload.options(reach), to: node, isPrepared: isPrepared) {
         case .done(let result):

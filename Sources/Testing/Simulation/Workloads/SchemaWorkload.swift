@@ -77,9 +77,9 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
             let name = "'t\(number)'"
             let isThere: Bool = first.lines.contains { $0.hasPrefix(name + " ") }
             if isThere != table.exists {
-                let words: String = table.exists ? "was created and is not there" : "was dropped and is there"
+                let reason: String = table.exists ? "was created and is not there" : "was dropped and is there"
                 violations.append(
-                    Violation(.schemasAgree, subject: "table \(name)", reason: words, history: first.lines))
+                    Violation(.schemasAgree, subject: "table \(name)", reason: reason, history: first.lines))
                 continue
             }
             for column in table.columns where table.exists {

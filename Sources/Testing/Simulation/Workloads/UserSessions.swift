@@ -42,15 +42,15 @@ final class UserSessions: @unchecked Sendable {
     ///
     /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
     func logIn(_ user: String, password: Int, at node: Int, client: Int, stays: Bool) {
-        let place = SessionKey(node: node, user: user)
-        if stays, !arriving.insert(place).inserted { return }
+        let sessionKey = SessionKey(node: node, user: user)
+        if stays, !arriving.insert(sessionKey).inserted { return }
         loginCount += 1
         cluster.clients.host.background.run("log in", on: cluster.clients.host.loops[client % 2]) { [self] in
-            let connection: CQLConnection? = await connect(place, password, client)
+            let connection: CQLConnection? = await connect(sessionKey, password, client)
             if stays {
-                connections[place] = connection
-                statements[place] = nil
-                arriving.remove(place)
+                connections[sessionKey] = connection
+                statements[sessionKey] = nil
+                arriving.remove(sessionKey)
             } else {
                 connection?.close()
             }
@@ -58,16 +58,16 @@ final class UserSessions: @unchecked Sendable {
         }
     }
 
-    private func connect(_ place: SessionKey, _ password: Int, _ client: Int) async -> CQLConnection? {
+    private func connect(_ sessionKey: SessionKey, _ password: Int, _ client: Int) async -> CQLConnection? {
         var options = ConnectionOptions()
         options.credentials = Credentials(
-            user: place.user, password: AccessDirectory.text(ofPassword: password))
+            user: sessionKey.user, password: AccessDirectory.text(ofPassword: password))
         options.connectTimeout = .seconds(5)
         options.requestTimeout = .seconds(2)
-        let ticket = begin(.logIn(place.user, password: password), place, client)
+        let ticket = begin(.logIn(sessionKey.user, password: password), sessionKey, client)
         do {
             let connection = try await cluster.clients.connect(
-                to: cluster.nodes[place.node], options: options, loop: client % 2)
+                to: cluster.nodes[sessionKey.node], options: options, loop: client % 2)
             recorder.end(ticket, .permitted)
             return connection
         } catch CQLError.badCredentials {
@@ -87,9 +87,9 @@ final class UserSessions: @unchecked Sendable {
     @discardableResult
     func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool
     {
-        let place = SessionKey(node: node, user: user)
-        guard let connection = connections[place], connection.isOpen else {
-            connections[place] = nil
+        let sessionKey = SessionKey(node: node, user: user)
+        guard let connection = connections[sessionKey], connection.isOpen else {
+            connections[sessionKey] = nil
             return false
         }
         let key = Int32(truncatingIfNeeded: client.generator.below(keyCount))
@@ -102,9 +102,9 @@ final class UserSessions: @unchecked Sendable {
         if right.isWrite { options.timestamp = 1 }
         var prepared: PreparedStatement?
         do {
-            if way > 1 { prepared = try await statement(text, place, connection) }
+            if way > 1 { prepared = try await statement(text, sessionKey, connection) }
         } catch { return false }
-        let ticket = begin(.use(user, right), place, client.number)
+        let ticket = begin(.use(user, right), sessionKey, client.number)
         do {
             if let prepared {
                 _ = try await connection.execute(prepared, values: values, options: options)
@@ -132,17 +132,17 @@ final class UserSessions: @unchecked Sendable {
     }
 
     private func statement(
-        _ text: String, _ place: SessionKey, _ connection: CQLConnection
+        _ text: String, _ sessionKey: SessionKey, _ connection: CQLConnection
     ) async throws -> PreparedStatement {
-        if let statement = statements[place]?[text] { return statement }
+        if let statement = statements[sessionKey]?[text] { return statement }
         let made = try await connection.prepare(text)
-        statements[place, default: [:]][text] = made
+        statements[sessionKey, default: [:]][text] = made
         return made
     }
 
     private func begin(
-        _ attempt: AccessAttempt, _ place: SessionKey, _ client: Int
+        _ attempt: AccessAttempt, _ sessionKey: SessionKey, _ client: Int
     ) -> HistoryRecorder<AccessAttempt, AccessOutcome>.Ticket {
-        recorder.begin(place.node, attempt, client: client, node: place.node + 1)
+        recorder.begin(sessionKey.node, attempt, client: client, node: sessionKey.node + 1)
     }
 }

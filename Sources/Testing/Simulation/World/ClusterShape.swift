@@ -36,8 +36,8 @@ package struct ClusterShape: Sendable, Equatable {
         package let count: Int
     }
 
-    init(places: [NodeLocation], factors: [Factor], knowsDatacenters: Bool) {
-        self.locations = places
+    init(locations: [NodeLocation], factors: [Factor], knowsDatacenters: Bool) {
+        self.locations = locations
         self.factors = factors
         self.isDatacenterAware = knowsDatacenters
     }
@@ -45,7 +45,7 @@ package struct ClusterShape: Sendable, Equatable {
     /// One datacenter with one rack.
     package init(nodeCount: Int, copyCount: Int) {
         self.init(
-            places: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
+            locations: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
             factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], knowsDatacenters: false)
     }
 
@@ -54,13 +54,13 @@ package struct ClusterShape: Sendable, Equatable {
     /// - Parameter rackCount: the number of racks in each datacenter.
     package init(twoDatacentersOf nodeCount: Int, copyCount: Int, rackCount: Int) {
         let first: Int = (nodeCount + 1) / 2
-        let places: [NodeLocation] = (0..<nodeCount).map { node in
+        let locations: [NodeLocation] = (0..<nodeCount).map { node in
             let isFirst: Bool = node < first
             let number: Int = isFirst ? node : node - first
             return NodeLocation(datacenter: isFirst ? "dc1" : "dc2", rack: "rack\(number % max(1, rackCount) + 1)")
         }
         self.init(
-            places: places,
+            locations: locations,
             factors: [
                 Factor(datacenter: "dc1", count: min(copyCount, first)),
                 Factor(datacenter: "dc2", count: min(copyCount, nodeCount - first)),
@@ -124,8 +124,8 @@ package struct ClusterShape: Sendable, Equatable {
         guard isDatacenterAware else {
             return "{'class': 'SimpleStrategy', 'replication_factor': \(factors.first?.count ?? 1)}"
         }
-        let copies: [String] = factors.map { "'\($0.datacenter)': \($0.count)" }
-        return "{'class': 'NetworkTopologyStrategy', \(copies.joined(separator: ", "))}"
+        let entries: [String] = factors.map { "'\($0.datacenter)': \($0.count)" }
+        return "{'class': 'NetworkTopologyStrategy', \(entries.joined(separator: ", "))}"
     }
 
     /// The replication factors in compact form, for reports.

@@ -29,12 +29,12 @@ struct LoadGroup: Sendable {
         var lanes: [(LoadLane, any Loop)] = []
         // One loop at a time: a node assigns connections to shards round-robin, so each loop reaches all shards.
         for index in loops.indices.flatMap({ stride(from: $0, to: count, by: loops.count) }) {
-            let place: Int = index % loops.count
+            let loopIndex: Int = index % loops.count
             let made = LaneBox()
             // Each loop continues where the previous one stopped, so that the nodes get equal shares.
             let target: Int = lanes.count % targets.count
             _ = try await PipelinedConnection.connect(
-                to: targets[target].address, on: loops[place], network: host.network,
+                to: targets[target].address, on: loops[loopIndex], network: host.network,
                 options: targets[target].options(options)
             ) { pipeline in
                 let lane = LoadLane(pipeline, target: target, wantsShard: plan.isTokenAware)
@@ -42,9 +42,9 @@ struct LoadGroup: Sendable {
                 return lane
             }
             guard let lane = made.value.withLock({ $0 }) else { throw ClientError.connectionClosed(nil) }
-            let worker: LoadWorker = workers[place]
-            await loops[place].value { worker.add(lane) }
-            lanes.append((lane, loops[place]))
+            let worker: LoadWorker = workers[loopIndex]
+            await loops[loopIndex].value { worker.add(lane) }
+            lanes.append((lane, loops[loopIndex]))
         }
         return LoadGroup(workers: workers, lanes: lanes, network: host.network, options: options)
     }
@@ -85,9 +85,9 @@ struct LoadGroup: Sendable {
     }
 
     /// Counts a failed request that no worker has sent, so that the report shows its reason.
-    func noteError(_ kind: FailureKind, _ words: String) async {
+    func noteError(_ kind: FailureKind, _ message: String) async {
         guard let worker = workers.first else { return }
-        await worker.loop.value { worker.noteError(kind, words) }
+        await worker.loop.value { worker.noteError(kind, message) }
     }
 
     /// Returns and clears the targets that have responded with UNPREPARED.
@@ -101,9 +101,9 @@ struct LoadGroup: Sendable {
     ///
     /// - Parameters:
     ///   - wanted: the node whose connections are reopened; nil for one connection of each stranded worker.
-    ///   - target: a responsive node; `place` is its index.
+    ///   - target: a responsive node; `targetIndex` is its index.
     ///   - limit: the maximum number of connections per call, so that live connections are serviced too.
-    func reconnect(_ wanted: Int?, to target: LoadTarget, _ place: Int, limit: Int = 64) async {
+    func reconnect(_ wanted: Int?, to target: LoadTarget, _ targetIndex: Int, limit: Int = 64) async {
         var count = 0
         for (lane, loop) in lanes where count < limit {
             let isWanted: Bool = await loop.value {
@@ -115,7 +115,7 @@ struct LoadGroup: Sendable {
             let made = try? await PipelinedConnection.connect(
                 to: target.address, on: loop, network: network, options: target.options(options)
             ) { pipeline in
-                lane.adopt(pipeline, target: place)
+                lane.adopt(pipeline, target: targetIndex)
                 return lane
             }
             if made != nil { loop.execute { lane.worker?.proceed() } }

@@ -350,8 +350,8 @@ struct LoadPhase: Sendable {
         // In a comparison, a level that always fails is a result. Failed validations get their advice from the report.
         guard name.isEmpty, !plan.ignoresErrors, counts.errorsByKind[.validation] == nil, counts.completedCount == 0,
             counts.errorCount >= LoadPhase.abortErrorCount,
-            let words = counts.errorMessages.max(by: { $0.value < $1.value })?.key
+            let commonestError = counts.errorMessages.max(by: { $0.value < $1.value })?.key
         else { return }
-        throw BenchError("Every request fails: \(words)")
+        throw BenchError("Every request fails: \(commonestError)")
     }
 }

@@ -12,7 +12,7 @@ struct LoadSchema: Sendable {
     func workload() async throws -> WorkloadPlan {
         var parts: [ProfileWorkload] = []
         for given in plan.profiles {
-            let profile: LoadProfile = try await make(given)
+            let profile: LoadProfile = try await createSchema(of: given)
             try await checkGenerator(profile)
             parts.append(try await part(for: profile))
         }
@@ -92,14 +92,14 @@ struct LoadSchema: Sendable {
     /// Creates what a profile defines.
     ///
     /// - Returns: the profile with its names as the server spells them.
-    private func make(_ given: LoadProfile) async throws -> LoadProfile {
+    private func createSchema(of given: LoadProfile) async throws -> LoadProfile {
         var profile: LoadProfile = given
-        if let definition = profile.keyspaceDefinition { try await make(definition) }
+        if let definition = profile.keyspaceDefinition { try await createIfMissing(definition) }
         let keyspaces: [String] = try await control.query("SELECT keyspace_name FROM system_schema.keyspaces").rows
             .compactMap { row in try row[0, as: String.self] }
         profile.keyspace = Self.spelling(of: profile.keyspace, among: keyspaces)
         _ = try await control.query("USE \(CQLIdentifier.quoted(profile.keyspace))")
-        for definition in profile.definitions { try await make(definition) }
+        for definition in profile.definitions { try await createIfMissing(definition) }
         profile.table = Self.spelling(of: profile.table, among: try await tables(profile.keyspace))
         return profile
     }
@@ -118,15 +118,15 @@ struct LoadSchema: Sendable {
         if plan.rowLayout == .legacy {
             legacy.layoutWarnings = [
                 "This run uses the row layout of release 1.8 for \(profile.table), as requested. Partitions may not "
-                    + "have the size that cluster specifies."
+                    + "have the size that the profile's 'cluster' setting specifies."
             ]
             return legacy
         }
         if plan.truncates { return current }
         legacy.layoutWarnings = [
             "\(profile.table) has the row layout of release 1.8, so this run uses it too. Partitions may not have the "
-                + "size that cluster specifies until you truncate the table. To override this, add "
-                + "\(RowLayout.current.optionText)."
+                + "size that the profile's 'cluster' setting specifies until you truncate the table. To override "
+                + "this, add \(RowLayout.current.optionText)."
         ]
         do {
             switch try await RowLayoutProbe(current: current, legacy: legacy, plan, over: control).verdict() {
@@ -162,7 +162,7 @@ struct LoadSchema: Sendable {
                 + "add -pop generator=martlet, or write the table again with truncate=once.")
     }
 
-    private func make(_ definition: String) async throws {
+    private func createIfMissing(_ definition: String) async throws {
         do {
             _ = try await control.query(definition)
         } catch CQLError.alreadyExists {

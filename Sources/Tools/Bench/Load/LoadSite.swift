@@ -73,9 +73,9 @@ struct LoadSite: Sendable {
     /// Reopens lost connections to their original node, so that a restarted node gets its share again. Prepares the
     /// statements again on nodes that responded with UNPREPARED.
     func restoreConnections() async {
-        for place in await group.takeUnpreparedTargets().sorted() {
+        for targetIndex in await group.takeUnpreparedTargets().sorted() {
             do {
-                try await LoadSite.prepare(texts, at: targets[place], self.options, host)
+                try await LoadSite.prepare(texts, at: targets[targetIndex], self.options, host)
             } catch {
                 // The node will respond with UNPREPARED again, which triggers another attempt.
                 let reason: String = (error as? CQLError)?.message ?? "\(error)"
@@ -83,18 +83,18 @@ struct LoadSite: Sendable {
             }
         }
         let broken: [Int: Int] = await group.brokenTargets()
-        for place in broken.keys.sorted() { await reconnect(place, to: place) }
-        for place in targets.indices where !broken.isEmpty && broken[place] == nil {
-            if await group.hasStrandedWorker() { await reconnect(nil, to: place) }
+        for targetIndex in broken.keys.sorted() { await reconnect(targetIndex, to: targetIndex) }
+        for targetIndex in targets.indices where !broken.isEmpty && broken[targetIndex] == nil {
+            if await group.hasStrandedWorker() { await reconnect(nil, to: targetIndex) }
         }
     }
 
-    private func reconnect(_ wanted: Int?, to place: Int) async {
+    private func reconnect(_ wanted: Int?, to targetIndex: Int) async {
         var options: ConnectionOptions = self.options
         options.connectTimeout = .seconds(1)
         // An unresponsive node is retried later.
-        guard (try? await LoadSite.prepare(texts, at: targets[place], options, host)) != nil else { return }
-        await group.reconnect(wanted, to: targets[place], place)
+        guard (try? await LoadSite.prepare(texts, at: targets[targetIndex], options, host)) != nil else { return }
+        await group.reconnect(wanted, to: targets[targetIndex], targetIndex)
     }
 }
 

@@ -22,11 +22,11 @@ struct ShardCoverage {
         let wanted: Int = shardCounts.values.reduce(0, +) * threadCount
         guard wanted > 0 else { return "routing by node: no node advertises its shards" }
         let silentCount: Int = shardCounts.values.count { $0 == 0 }
-        let words: String =
+        let text: String =
             "routing by node and shard"
             + (silentCount > 0 ? ", by node only for \(silentCount) of \(shardCounts.count) nodes" : "")
-        guard connectedShards.count < wanted else { return words }
-        return words
+        guard connectedShards.count < wanted else { return text }
+        return text
             + "; only \(connectedShards.count) of \(wanted) thread-shard pairs have a connection: raise --connections"
     }
 }

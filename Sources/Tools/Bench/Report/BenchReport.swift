@@ -50,8 +50,8 @@ package struct BenchReport: Sendable, Equatable {
         package let message: String
         package let count: Int
 
-        package init(words: String, count: Int) {
-            self.message = words
+        package init(message: String, count: Int) {
+            self.message = message
             self.count = count
         }
     }
@@ -422,7 +422,7 @@ extension BenchReport {
 
     init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: ResourceUsage, backlog: Int)
     {
-        let failures: [Failure] = counts.errorMessages.map { Failure(words: $0.key, count: $0.value) }
+        let failures: [Failure] = counts.errorMessages.map { Failure(message: $0.key, count: $0.value) }
             .sorted { ($1.count, $0.message) < ($0.count, $1.message) }
         let all: Histogram<UInt64> = counts.allLatencies
         self.init(
@@ -431,7 +431,7 @@ extension BenchReport {
             errorCount: counts.errorCount, missingCount: counts.missingCount, backlog: backlog, failures: failures,
             latencies: Latencies(all), used: used)
         setup = Self.setup(site, plan, counts)
-        errorsByKind = counts.errorsByKind.map { Failure(words: $0.key.rawValue, count: $0.value) }.sorted {
+        errorsByKind = counts.errorsByKind.map { Failure(message: $0.key.rawValue, count: $0.value) }.sorted {
             $0.message < $1.message
         }
         rowCount = counts.rowCount

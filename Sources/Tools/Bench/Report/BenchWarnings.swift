@@ -14,7 +14,7 @@ package enum BenchWarnings {
     /// Returns the warnings that are known before the first request.
     package static func ofSetup(_ setup: BenchSetup, _ plan: BenchPlan) -> [String] {
         guard !setup.factors.isEmpty else { return [] }
-        var found: [String] = []
+        var warnings: [String] = []
         let actual: String =
             "the keyspace \(setup.keyspace) has replication factor \(BenchSetup.text(of: setup.factors))"
         let requested: [String: Int] =
@@ -25,23 +25,24 @@ package enum BenchWarnings {
             return setup.factors[name, default: 0] == requested[name] ?? requested[BenchSetup.anyDataCenter, default: 0]
         }
         if !requested.isEmpty, !isApplied {
-            found.append(
+            warnings.append(
                 "Replication factor \(BenchSetup.text(of: requested)) was not applied: \(actual). "
                     + "Drop the keyspace or use another.")
         }
         if setup.nodeCount > 0, setup.replicaCount > setup.nodeCount {
-            found.append("There are fewer nodes (\(setup.nodeCount)) than replicas: \(actual).")
+            warnings.append("There are fewer nodes (\(setup.nodeCount)) than replicas: \(actual).")
         }
         let quorums: [Consistency] = plan.levels.filter { [.quorum, .localQuorum, .eachQuorum, .all].contains($0) }
         let single: [String] = quorums.filter { setup.requiredReplicas($0) == 1 }.map(\.name)
         if !single.isEmpty {
-            found.append(
+            warnings.append(
                 "At \(single.joined(separator: " and ")) a request waits for one replica, as at ONE: \(actual). "
                     + "Use a keyspace with replication factor 3.")
         } else if setup.replicaCount == 2, quorums.count > 1 {
-            found.append("\(quorums.map(\.name).joined(separator: " and ")) wait for the same two replicas: \(actual).")
+            warnings.append(
+                "\(quorums.map(\.name).joined(separator: " and ")) wait for the same two replicas: \(actual).")
         }
-        return found
+        return warnings
     }
 
     /// The options that were given and that the run does not use.
@@ -82,9 +83,9 @@ package enum BenchWarnings {
 
     /// Returns the warnings that follow from the measurement.
     package static func ofResult(_ report: BenchReport, _ plan: BenchPlan) -> [String] {
-        var found: [String] = []
+        var warnings: [String] = []
         if report.wasStopped {
-            found.append("The run ended early: it was interrupted, or no request succeeded for too long.")
+            warnings.append("The run ended early: it was interrupted, or no request succeeded for too long.")
         }
         if report.missingCount > 0 {
             let advice: String =
@@ -94,34 +95,35 @@ package enum BenchWarnings {
                     + (plan.profiles.contains { $0.standardTable == nil }
                         ? " For release 1.8, add -pop layout=legacy." : "")
                 : "Such reads are cheaper than real ones. Check that the table holds the rows."
-            found.append("\(report.missingCount) reads found no row. \(advice)")
+            warnings.append("\(report.missingCount) reads found no row. \(advice)")
         }
         if report.missedRate {
-            found.append("The rate was not reached: \(report.backlog) requests were due and never sent.")
+            warnings.append("The rate was not reached: \(report.backlog) requests were due and never sent.")
         } else if let rate = plan.rate, case .requests = plan.extent {
             // A counted run sends every request, however late, so it has no backlog.
             let scheduled: Double = Double(report.requestCount + report.errorCount) / rate
             if report.seconds - scheduled > max(lateSecondsLimit, scheduled * lateShareLimit) {
-                found.append(
+                warnings.append(
                     "The rate was not reached: the requests took \(DecimalText.of(report.seconds, places: 1)) s "
                         + "instead of \(DecimalText.of(scheduled, places: 1)) s.")
             }
         }
         if let unread = report.verified?.unreadCount, unread > 0 {
-            found.append("Verification is incomplete: \(unread) rows could not be read at the end.")
+            warnings.append("Verification is incomplete: \(unread) rows could not be read at the end.")
         }
-        guard let setup = report.setup else { return found }
+        guard let setup = report.setup else { return warnings }
         let idle: [String] = setup.coordinators.filter { $0.requestCount == 0 }.map(\.address)
         if !idle.isEmpty, report.wasMeasured, !plan.connectsToAllNodes, plan.connections < setup.coordinators.count {
-            found.append("No request went to \(idle.joined(separator: ", ")): there are fewer connections than nodes.")
+            warnings.append(
+                "No request went to \(idle.joined(separator: ", ")): there are fewer connections than nodes.")
         }
         if let verified = report.verified, verified.staleCount + verified.lostCount > 0,
             setup.requiredReplicas(plan.consistency) <= setup.eligibleReplicas(plan.consistency) / 2
         {
-            found.append(
+            warnings.append(
                 "Stale reads are expected at \(plan.consistency.name): reads and writes need not share a replica.")
         }
-        return found
+        return warnings
     }
 
     /// The saturated resources of the load generator's machine.
@@ -130,20 +132,21 @@ package enum BenchWarnings {
         let elapsed: Double = Double(max(1, used.elapsedNanoseconds))
         let client: Double = Double(used.clientNanoseconds ?? 0) / elapsed
         let machine: Double = (client + Double(used.serverNanoseconds ?? 0) / elapsed) / Double(processorCount)
-        var found: [String] = []
+        var warnings: [String] = []
         if client > cpuLimit * Double(threadCount) {
-            found.append(
+            warnings.append(
                 "The client was saturated: its threads were \(percent(client / Double(threadCount))) busy. "
                     + "The server may be faster: use martlet bench with more --threads.")
         }
         if machine > cpuLimit {
-            found.append(
+            warnings.append(
                 "The CPUs were saturated: server and client together used \(percent(machine)) of this machine.")
         }
         for case (let kind, let device?) in [("disk", used.disk), ("network", used.network)]
         where device.share > deviceLimit {
-            found.append("The \(kind) may have been the bottleneck: \(device.name) was \(percent(device.share)) busy.")
+            warnings.append(
+                "The \(kind) may have been the bottleneck: \(device.name) was \(percent(device.share)) busy.")
         }
-        return found
+        return warnings
     }
 }

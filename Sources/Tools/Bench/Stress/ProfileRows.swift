@@ -32,7 +32,7 @@ struct ProfileRows {
 
     func value(of column: Int, _ number: UInt64, place: UInt64 = 0) -> [UInt8] {
         var writer: ByteWriter = ByteWriter()
-        values[column].write(RequestSeed(row: number, place: place), now: { 0 }, to: &writer)
+        values[column].write(RequestSeed(row: number, rowIndex: place), now: { 0 }, to: &writer)
         return Array(writer.array().dropFirst(4))
     }
 

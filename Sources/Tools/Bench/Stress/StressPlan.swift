@@ -35,27 +35,27 @@ package struct StressPlan: Sendable {
 
     /// - Throws: for any argument that is not understood, rather than running an unintended load.
     package init(_ arguments: [String], readFile: ReadFile) throws(BenchError) {
-        var words = try StressArguments(arguments)
+        var parser = try StressArguments(arguments)
         plan.isPreloading = false
         plan.showsStressLines = true
         plan.allowsOtherTables = true
-        let size: Int64 = try parseExtent(&words)
-        switch words.command {
-        case "user": try parseProfile(&words, readFile)
-        case "write", "read", "mixed", "counter_write", "counter_read": try parsePredefinedCommand(&words)
+        let size: Int64 = try parseExtent(&parser)
+        switch parser.command {
+        case "user": try parseProfile(&parser, readFile)
+        case "write", "read", "mixed", "counter_write", "counter_read": try parsePredefinedCommand(&parser)
         default:
             throw BenchError(
-                "\"\(words.command)\" is not a command: use write, read, mixed, counter_write, counter_read or user.")
+                "\"\(parser.command)\" is not a command: use write, read, mixed, counter_write, counter_read or user.")
         }
-        try parsePopulation(&words, size)
-        try parseInsert(&words)
-        try parseRate(&words, size)
-        try parseMode(&words)
-        try parseNodes(&words, readFile)
-        try parseTransport(&words, readFile)
-        parseOutput(&words)
-        parseErrors(&words)
-        try words.checkEnd(known: StressPlan.options)
+        try parsePopulation(&parser, size)
+        try parseInsert(&parser)
+        try parseRate(&parser, size)
+        try parseMode(&parser)
+        try parseNodes(&parser, readFile)
+        try parseTransport(&parser, readFile)
+        parseOutput(&parser)
+        parseErrors(&parser)
+        try parser.checkEnd(known: StressPlan.options)
     }
 
     /// Sets credentials that come from outside the command line.
@@ -86,13 +86,16 @@ package struct StressPlan: Sendable {
     // MARK: Workload and extent
 
     /// - Returns: the default population size.
-    private mutating func parseExtent(_ words: inout StressArguments) throws(BenchError) -> Int64 {
-        let error: String? = words.take("err<", of: "")
-        let least: Int64? = try words.take("n>", of: "").map { (text) throws(BenchError) in try Self.number(text, "n>")
+    private mutating func parseExtent(_ parser: inout StressArguments) throws(BenchError) -> Int64 {
+        let error: String? = parser.take("err<", of: "")
+        let minimumCount: Int64? = try parser.take("n>", of: "").map { (text) throws(BenchError) in
+            try Self.number(text, "n>")
         }
-        let most: Int64? = try words.take("n<", of: "").map { (text) throws(BenchError) in try Self.number(text, "n<") }
-        let count: Int64? = try words.take("n", of: "").map { (text) throws(BenchError) in try Self.number(text, "n") }
-        if let text = words.take("duration", of: "") {
+        let maximumCount: Int64? = try parser.take("n<", of: "").map { (text) throws(BenchError) in
+            try Self.number(text, "n<")
+        }
+        let count: Int64? = try parser.take("n", of: "").map { (text) throws(BenchError) in try Self.number(text, "n") }
+        if let text = parser.take("duration", of: "") {
             guard let length = DurationText.parse(text), length > .zero else {
                 throw BenchError("duration must be a time such as 30s, 5m or 1h, not \"\(text)\".")
             }
@@ -108,34 +111,34 @@ package struct StressPlan: Sendable {
                     }
                     return share
                 } ?? 0.02
-            let shortest: Int = Int(least ?? min(30, most ?? 30))
-            let seconds: ClosedRange<Int> = shortest...max(shortest, Int(most ?? 200))
+            let shortest: Int = Int(minimumCount ?? min(30, maximumCount ?? 30))
+            let seconds: ClosedRange<Int> = shortest...max(shortest, Int(maximumCount ?? 200))
             plan.extent = .steady(error: share, seconds: seconds)
         }
-        if words.takeFlag("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
-        if let level = words.take("cl", of: "") { try plan.setConsistency(level) }
-        if let when = words.take("truncate", of: "")?.lowercased(), when != "never" {
+        if parser.takeFlag("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
+        if let level = parser.take("cl", of: "") { try plan.setConsistency(level) }
+        if let when = parser.take("truncate", of: "")?.lowercased(), when != "never" {
             guard when == "once" || when == "always" else {
                 throw BenchError("truncate must be never, once or always, not \"\(when)\".")
             }
             plan.truncates = true
             truncatesOnce = when == "once"
         }
-        if let serial = words.take("serial-cl", of: "") {
+        if let serial = parser.take("serial-cl", of: "") {
             guard let level = Consistency(named: serial), level.isSerial else {
                 throw BenchError("serial-cl must be SERIAL or LOCAL_SERIAL, not \"\(serial)\".")
             }
             plan.serialConsistency = level
         }
-        for name in ["tries", "clustering", "at-once"] where words.take(name, of: "") != nil {
+        for name in ["tries", "clustering", "at-once"] where parser.take(name, of: "") != nil {
             notes.append("\(name) has no effect: requests are sent once, one by one.")
         }
-        plan.ignoresErrors = words.takeFlag("ignore_errors", "ignore-errors", of: "")
+        plan.ignoresErrors = parser.takeFlag("ignore_errors", "ignore-errors", of: "")
         return count ?? 1_000_000
     }
 
-    private mutating func parseProfile(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        guard let path = words.take("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
+    private mutating func parseProfile(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+        guard let path = parser.take("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
         for part in path.split(separator: ",") {
             let profile: LoadProfile = try LoadProfile(try readFile(String(part.trimmingPrefix("file://"))))
             guard !plan.profiles.contains(where: { $0.name == profile.name }) else {
@@ -143,22 +146,22 @@ package struct StressPlan: Sendable {
             }
             plan.profiles.append(profile)
         }
-        guard let shares = words.take("ops", of: "") else {
+        guard let shares = parser.take("ops", of: "") else {
             throw BenchError("user needs operation ratios: ops(insert=1).")
         }
         plan.operations = try OperationShare.list(shares)
-        if words.has("schema") {
+        if parser.has("schema") {
             throw BenchError("-schema does not apply to user: the profile defines the schema.")
         }
     }
 
     /// Parses a command for the predefined tables `standard1` and `counter1`.
-    private mutating func parsePredefinedCommand(_ words: inout StressArguments) throws(BenchError) {
-        let table: StressTable = try parseTable(&words)
+    private mutating func parsePredefinedCommand(_ parser: inout StressArguments) throws(BenchError) {
+        let table: StressTable = try parseTable(&parser)
         let shares: [OperationShare] =
-            words.command == "mixed"
-            ? try OperationShare.list(words.take("ratio", of: "") ?? "read=1,write=1")
-            : [OperationShare(words.command, 1)]
+            parser.command == "mixed"
+            ? try OperationShare.list(parser.take("ratio", of: "") ?? "read=1,write=1")
+            : [OperationShare(parser.command, 1)]
         for share in shares {
             let command: String = StressArguments.command(named: share.name)
             guard ["read", "write", "counter_read", "counter_write"].contains(command) else {
@@ -175,18 +178,18 @@ package struct StressPlan: Sendable {
         }
     }
 
-    private mutating func parseTable(_ words: inout StressArguments) throws(BenchError) -> StressTable {
+    private mutating func parseTable(_ parser: inout StressArguments) throws(BenchError) -> StressTable {
         var table: StressTable = StressTable(isCounter: false)
-        if let text = words.take("add", of: "") { table.increment = try ValueDistribution(text) }
-        if let text = words.take("timestamp", of: "col") {
+        if let text = parser.take("add", of: "") { table.increment = try ValueDistribution(text) }
+        if let text = parser.take("timestamp", of: "col") {
             guard let timestamp = Int64(text) else {
                 throw BenchError("-col timestamp= must be a number of microseconds, not \"\(text)\".")
             }
             table.timestamp = timestamp
         }
-        ignore(["super", "comparator"], of: "col", &words, because: "it applies only to Thrift")
-        if let size = words.take("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
-        if let count = words.take("n", of: "col") {
+        ignore(["super", "comparator"], of: "col", &parser, because: "it applies only to Thrift")
+        if let size = parser.take("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
+        if let count = parser.take("n", of: "col") {
             // The column count may be a distribution. Every row gets its maximum.
             let counts: ValueDistribution =
                 count.contains("(") ? try ValueDistribution(count) : .fixed(try Self.number(count, "-col n"))
@@ -195,16 +198,18 @@ package struct StressPlan: Sendable {
                 notes.append("-col n= is limited: every row has \(table.columns.count) columns.")
             }
         }
-        if let names = words.take("names", of: "col") { table.columns = names.split(separator: ",").map { String($0) } }
-        if let size = words.take("size", of: "col") {
+        if let names = parser.take("names", of: "col") {
+            table.columns = names.split(separator: ",").map { String($0) }
+        }
+        if let size = parser.take("size", of: "col") {
             table.valueSize =
                 size.contains("(") ? try ValueDistribution(size) : .fixed(try Self.number(size, "-col size"))
         }
-        if words.takeFlag("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
-        if let name = words.take("keyspace", of: "schema") { table.keyspace = name }
-        if let text = words.take("replication", of: "schema") { table.replication = StressTable.options(text) }
-        if let text = words.take("compaction", of: "schema") { table.compaction = StressTable.options(text) }
-        if let name = words.take("compression", of: "schema") { table.compression = name }
+        if parser.takeFlag("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
+        if let name = parser.take("keyspace", of: "schema") { table.keyspace = name }
+        if let text = parser.take("replication", of: "schema") { table.replication = StressTable.options(text) }
+        if let text = parser.take("compaction", of: "schema") { table.compaction = StressTable.options(text) }
+        if let name = parser.take("compression", of: "schema") { table.compression = name }
         guard table.keySize <= UInt16.max else { throw BenchError("keysize must be at most \(UInt16.max).") }
         guard table.valueSize.most <= Self.largestRowByteCount / max(1, table.columns.count) else {
             throw BenchError("-col describes rows of more than \(Self.largestRowByteCount >> 20) MiB.")
@@ -215,28 +220,28 @@ package struct StressPlan: Sendable {
     /// The largest frame of the native protocol.
     private static let largestRowByteCount: Int = 256 << 20
 
-    private mutating func parsePopulation(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
+    private mutating func parsePopulation(_ parser: inout StressArguments, _ size: Int64) throws(BenchError) {
         let isInsertOnly: Bool = plan.operations.allSatisfy { $0.name == "insert" }
-        let name: String = words.take("generator", of: "pop") ?? "cassandra"
+        let name: String = parser.take("generator", of: "pop") ?? "cassandra"
         guard let generator = RowGenerator(rawValue: name.lowercased()) else {
             throw BenchError("-pop generator= must be cassandra, scylla or martlet, not \"\(name)\".")
         }
         plan.generator = generator
-        if let text = words.take("layout", of: "pop") {
+        if let text = parser.take("layout", of: "pop") {
             guard let layout = RowLayout(rawValue: text.lowercased()) else {
                 throw BenchError("-pop layout= must be auto, current or legacy, not \"\(text)\".")
             }
             plan.rowLayout = layout
         }
-        if words.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
-        try parseLookback(&words)
-        let isOnce: Bool = words.takeFlag("no-wrap", of: "pop")
-        if let text = words.take("seq", of: "pop") {
+        if parser.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
+        try parseLookback(&parser)
+        let isOnce: Bool = parser.takeFlag("no-wrap", of: "pop")
+        if let text = parser.take("seq", of: "pop") {
             guard let range = ValueDistribution.range(text), range.lowerBound >= 0 else {
                 throw BenchError("-pop seq= must be a range such as 1..1M, not \"\(text)\".")
             }
             plan.population = .sequential(range, wraps: !isOnce)
-        } else if let text = words.take("dist", of: "pop") {
+        } else if let text = parser.take("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             let numbers: ValueDistribution = try ValueDistribution(text)
             if numbers.isSequence, numbers.least < 0 { throw BenchError("-pop dist=seq() must not start below 0.") }
@@ -253,8 +258,8 @@ package struct StressPlan: Sendable {
         if isOnce, case .drawn = plan.population { notes.append("no-wrap has no effect without -pop seq=.") }
     }
 
-    private mutating func parseLookback(_ words: inout StressArguments) throws(BenchError) {
-        guard let text = words.take("read-lookback", of: "pop") else { return }
+    private mutating func parseLookback(_ parser: inout StressArguments) throws(BenchError) {
+        guard let text = parser.take("read-lookback", of: "pop") else { return }
         guard plan.profiles.count == 1, plan.insertIndex != nil else {
             throw BenchError("-pop read-lookback= requires a run that writes and uses one table, such as mixed.")
         }
@@ -265,22 +270,22 @@ package struct StressPlan: Sendable {
         plan.lookback = distances
     }
 
-    private mutating func parseInsert(_ words: inout StressArguments) throws(BenchError) {
-        if words.take("visits", of: "insert") != nil {
+    private mutating func parseInsert(_ parser: inout StressArguments) throws(BenchError) {
+        if parser.take("visits", of: "insert") != nil {
             notes.append("visits has no effect: select determines which rows of a partition are written.")
         }
-        if let text = words.take("revisit", of: "insert") {
+        if let text = parser.take("revisit", of: "insert") {
             let range: ValueDistribution = try ValueDistribution(text)
             plan.revisitCount = range.most - range.least + 1
             notes.append(
                 "revisit only changes the keys, which match those of cassandra-stress if its range is a power of ten.")
         }
-        if words.take("row-population-ratio", of: "insert") != nil {
+        if parser.take("row-population-ratio", of: "insert") != nil {
             notes.append("row-population-ratio has no effect: all columns have values.")
         }
-        let type: String? = words.take("batchtype", of: "insert")
-        let partitions: String? = words.take("partitions", of: "insert")
-        let rows: String? = words.take("select-ratio", of: "insert")
+        let type: String? = parser.take("batchtype", of: "insert")
+        let partitions: String? = parser.take("partitions", of: "insert")
+        let rows: String? = parser.take("select-ratio", of: "insert")
         for index in plan.profiles.indices {
             try plan.profiles[index].replaceInsert(type: type, partitions: partitions, rows: rows)
         }
@@ -288,51 +293,51 @@ package struct StressPlan: Sendable {
 
     // MARK: Rate and connections
 
-    private mutating func parseRate(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
+    private mutating func parseRate(_ parser: inout StressArguments, _ size: Int64) throws(BenchError) {
         for name in ["throttle", "fixed"] {
             // A rate of 0 means no limit.
-            guard let text = words.take(name, of: "rate"), text != "0/s", text != "0" else { continue }
+            guard let text = parser.take(name, of: "rate"), text != "0/s", text != "0" else { continue }
             plan.rate = Double(try Self.number(String(text.prefix { $0 != "/" }), "-rate \(name)"))
         }
-        if let text = words.take("threads", of: "rate") {
+        if let text = parser.take("threads", of: "rate") {
             threads = Int(try Self.number(text, "-rate threads"))
-        } else if plan.operations.allSatisfy({ $0.name == "insert" }), !words.has("rate") {
+        } else if plan.operations.allSatisfy({ $0.name == "insert" }), !parser.has("rate") {
             threads = 200
         }
-        let least: Int? = try words.take("threads>=", of: "rate").map { (text) throws(BenchError) in
+        let minimumThreads: Int? = try parser.take("threads>=", of: "rate").map { (text) throws(BenchError) in
             Int(try Self.number(text, "threads>="))
         }
-        let most: Int? = try words.take("threads<=", of: "rate").map { (text) throws(BenchError) in
+        let maximumThreads: Int? = try parser.take("threads<=", of: "rate").map { (text) throws(BenchError) in
             Int(try Self.number(text, "threads<="))
         }
-        let fewest: Int = least ?? min(4, most ?? 4)
-        threadRange = fewest...max(fewest, most ?? 1_000)
-        _ = words.takeFlag("auto", of: "rate")
+        let fewest: Int = minimumThreads ?? min(4, maximumThreads ?? 4)
+        threadRange = fewest...max(fewest, maximumThreads ?? 1_000)
+        _ = parser.takeFlag("auto", of: "rate")
     }
 
-    private mutating func parseMode(_ words: inout StressArguments) throws(BenchError) {
-        while words.takeFlag("native", "cql3", "prepared", of: "mode") {}
-        if words.takeFlag("unprepared", "simplenative", of: "mode") {
+    private mutating func parseMode(_ parser: inout StressArguments) throws(BenchError) {
+        while parser.takeFlag("native", "cql3", "prepared", of: "mode") {}
+        if parser.takeFlag("unprepared", "simplenative", of: "mode") {
             notes.append("Statements are always prepared, regardless of -mode.")
         }
-        if let text = words.take("protocolversion", of: "mode"), text.uppercased() != "NEWEST_SUPPORTED" {
+        if let text = parser.take("protocolversion", of: "mode"), text.uppercased() != "NEWEST_SUPPORTED" {
             try plan.setVersion(UInt8(clamping: try Self.number(text, "protocolVersion")))
         }
-        if let text = words.take("compression", of: "mode") { try plan.setCompression(text) }
-        let user: String? = words.take("user", of: "mode")
-        let password: String? = words.take("password", of: "mode")
+        if let text = parser.take("compression", of: "mode") { try plan.setCompression(text) }
+        let user: String? = parser.take("user", of: "mode")
+        let password: String? = parser.take("password", of: "mode")
         if let user { plan.credentials = Credentials(user: user, password: password ?? "") }
-        for name in ["connectionsPerHost", "maxPending"] where words.take(name, of: "mode") != nil {
+        for name in ["connectionsPerHost", "maxPending"] where parser.take(name, of: "mode") != nil {
             notes.append("\(name) has no effect: the number of threads determines the connections.")
         }
-        if words.take("auth-provider", of: "mode") != nil { notes.append("auth-provider has no effect.") }
+        if parser.take("auth-provider", of: "mode") != nil { notes.append("auth-provider has no effect.") }
     }
 
-    private mutating func parseNodes(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        plan.isTokenAware = !words.takeFlag("whitelist", of: "node")
-        plan.dataCenter = words.take("datacenter", of: "node")
+    private mutating func parseNodes(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+        plan.isTokenAware = !parser.takeFlag("whitelist", of: "node")
+        plan.dataCenter = parser.take("datacenter", of: "node")
         var nodes: [String] = []
-        let path: String? = words.take("file", of: "node")
+        let path: String? = parser.take("file", of: "node")
         if let path {
             let bytes: [UInt8] = try readFile(path)
             let text: String
@@ -341,11 +346,11 @@ package struct StressPlan: Sendable {
             } catch { throw BenchError("\(path) cannot be read: \(error).") }
             nodes = text.split(whereSeparator: \.isWhitespace).map { String($0) }
         }
-        nodes += words.takeRest(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
+        nodes += parser.takeRest(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
         if let path, nodes.isEmpty { throw BenchError("\(path) lists no nodes.") }
-        let modePort: String? = words.take("port", of: "mode")
-        let port: String? = words.take("native", of: "port") ?? modePort
-        _ = words.take("jmx", of: "port")
+        let modePort: String? = parser.take("port", of: "mode")
+        let port: String? = parser.take("native", of: "port") ?? modePort
+        _ = parser.take("jmx", of: "port")
         if let port, UInt16(port) == nil { throw BenchError("-port native= must be a port, not \"\(port)\".") }
         if nodes.isEmpty, port != nil { nodes = ["127.0.0.1"] }
         if !nodes.isEmpty {
@@ -355,26 +360,26 @@ package struct StressPlan: Sendable {
                 return "\(host):\(port)"
             }.joined(separator: ",")
         }
-        if words.has("credentials-file") {
+        if parser.has("credentials-file") {
             throw BenchError(
                 "-credentials-file is not supported: use -mode user=… password=…, or set MARTLET_USERNAME and MARTLET_PASSWORD."
             )
         }
     }
 
-    private mutating func parseTransport(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        guard words.has("transport") else { return }
+    private mutating func parseTransport(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+        guard parser.has("transport") else { return }
         func read(_ path: String, conversion: String) throws(BenchError) -> [UInt8] {
             let bytes: [UInt8] = try readFile(path)
             if String(decoding: bytes, as: UTF8.self).contains("-----BEGIN ") { return bytes }
             throw BenchError("\(path) is not a PEM file. To convert a Java keystore, run: \(conversion)")
         }
-        guard let truststore = words.take("truststore", of: "transport") else {
+        guard let truststore = parser.take("truststore", of: "transport") else {
             throw BenchError("-transport requires truststore=FILE, with the CA certificates in PEM.")
         }
         var security: ClientSecurity = ClientSecurity()
         security.trusted = try read(truststore, conversion: "keytool -list -rfc -keystore FILE > ca.pem")
-        if let path = words.take("keystore", of: "transport") {
+        if let path = parser.take("keystore", of: "transport") {
             let bytes: [UInt8] = try read(
                 path,
                 conversion: "keytool -importkeystore -srckeystore FILE -destkeystore new.p12 "
@@ -383,42 +388,42 @@ package struct StressPlan: Sendable {
         }
         plan.security = security
         ignore(
-            ["truststore-password", "keystore-password", "store-type"], of: "transport", &words,
+            ["truststore-password", "keystore-password", "store-type"], of: "transport", &parser,
             because: "the files are unencrypted PEM")
         ignore(
-            ["ssl-protocol", "ssl-alg", "ssl-ciphers", "factory"], of: "transport", &words,
+            ["ssl-protocol", "ssl-alg", "ssl-ciphers", "factory"], of: "transport", &parser,
             because: "the TLS version and cipher are negotiated")
     }
 
-    private mutating func parseOutput(_ words: inout StressArguments) {
-        reportPath = words.take("file", of: "graph")
-        ignore(["title", "revision", "op"], of: "graph", &words, because: "runs are named by their settings")
-        histogramLog = words.take("hdrfile", of: "log")
+    private mutating func parseOutput(_ parser: inout StressArguments) {
+        reportPath = parser.take("file", of: "graph")
+        ignore(["title", "revision", "op"], of: "graph", &parser, because: "runs are named by their settings")
+        histogramLog = parser.take("hdrfile", of: "log")
         plan.keepsHistograms = histogramLog != nil
-        printsSummary = !words.takeFlag("no-summary", of: "log")
-        _ = words.takeFlag("no-settings", of: "log")
-        for name in ["level", "interval", "file"] where words.take(name, of: "log") != nil {
+        printsSummary = !parser.takeFlag("no-summary", of: "log")
+        _ = parser.takeFlag("no-settings", of: "log")
+        for name in ["level", "interval", "file"] where parser.take(name, of: "log") != nil {
             notes.append("-log \(name)= has no effect: one line per second goes to standard output.")
         }
         ignore(
-            ["output-frequency", "header-frequency", "output-type"], of: "reporting", &words,
+            ["output-frequency", "header-frequency", "output-type"], of: "reporting", &parser,
             because: "there is one line per second")
-        ignore(["user", "password"], of: "jmx", &words, because: "garbage collection is not measured")
-        if !words.takeRest(of: "tokenrange").isEmpty {
+        ignore(["user", "password"], of: "jmx", &parser, because: "garbage collection is not measured")
+        if !parser.takeRest(of: "tokenrange").isEmpty {
             notes.append("-tokenrange has no effect: each token range query reads one page from a random token.")
         }
     }
 
-    private mutating func parseErrors(_ words: inout StressArguments) {
-        if words.takeFlag("ignore", of: "errors") { plan.ignoresErrors = true }
-        plan.validatesReads = !words.takeFlag("skip-read-validation", of: "errors")
-        ignore(["retries"], of: "errors", &words, because: "requests are sent once")
+    private mutating func parseErrors(_ parser: inout StressArguments) {
+        if parser.takeFlag("ignore", of: "errors") { plan.ignoresErrors = true }
+        plan.validatesReads = !parser.takeFlag("skip-read-validation", of: "errors")
+        ignore(["retries"], of: "errors", &parser, because: "requests are sent once")
     }
 
     private mutating func ignore(
-        _ names: [String], of option: String, _ words: inout StressArguments, because reason: String
+        _ names: [String], of option: String, _ parser: inout StressArguments, because reason: String
     ) {
-        for name in names where words.take(name, of: option) != nil {
+        for name in names where parser.take(name, of: option) != nil {
             notes.append("-\(option) \(name)= has no effect: \(reason).")
         }
     }

@@ -31,8 +31,8 @@ struct StressTable: Sendable {
     }
 
     /// Formats options as a CQL map, with the class first.
-    private static func map(_ options: [(name: String, value: String)], usual: String) -> String {
-        let strategy: String = options.first { $0.name.lowercased() == "strategy" }?.value ?? usual
+    private static func map(_ options: [(name: String, value: String)], defaultStrategy: String) -> String {
+        let strategy: String = options.first { $0.name.lowercased() == "strategy" }?.value ?? defaultStrategy
         let entries: [(String, String)] =
             [("class", strategy)]
             + options.filter { $0.name.lowercased() != "strategy" }.map { option in
@@ -45,7 +45,7 @@ struct StressTable: Sendable {
         var options: [(name: String, value: String)] = replication
         if !options.contains(where: { $0.name.lowercased() != "strategy" }) { options.append(("factor", "1")) }
         return "CREATE KEYSPACE IF NOT EXISTS \(CQLIdentifier.quoted(keyspace)) WITH replication = "
-            + Self.map(options, usual: "SimpleStrategy")
+            + Self.map(options, defaultStrategy: "SimpleStrategy")
     }
 
     var tableDefinition: String {
@@ -54,7 +54,7 @@ struct StressTable: Sendable {
         var text = "CREATE TABLE IF NOT EXISTS \(name) (key blob PRIMARY KEY, \(list)) WITH compression = "
         text += compression.map { "{'class': \(CQLType.quoted($0))}" } ?? "{'enabled': 'false'}"
         if !compaction.isEmpty {
-            text += " AND compaction = " + Self.map(compaction, usual: "SizeTieredCompactionStrategy")
+            text += " AND compaction = " + Self.map(compaction, defaultStrategy: "SizeTieredCompactionStrategy")
         }
         return text
     }

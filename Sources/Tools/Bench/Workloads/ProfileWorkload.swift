@@ -114,8 +114,8 @@ struct ProfileWorkload {
             keyCount <= Double(plan.rowCount) || clustering.contains(where: \.isSequence)
         else { return [] }
         return [
-            "With these populations, the partitions of \(profile.table) may not have the size that cluster specifies. "
-                + "Use the cassandra generator instead of the martlet generator."
+            "With these populations, the partitions of \(profile.table) may not have the size that the profile's "
+                + "'cluster' setting specifies. Use the cassandra generator instead of the martlet generator."
         ]
     }
 

@@ -24,7 +24,7 @@ struct QueryWorkload {
         ).rows.isEmpty
         if isNamed { _ = try await control.query("USE \(CQLIdentifier.quoted(plan.keyspace))") }
         var operations: [OperationPlan] = []
-        var place: (keyspace: String, table: String) = (plan.keyspace, "")
+        var qualifiedName: (keyspace: String, table: String) = (plan.keyspace, "")
         for (index, text) in plan.statements.enumerated() {
             let name = "query\(index + 1)"
             let share: Double = plan.operations.isEmpty ? 1 : plan.operations.first { $0.name == name }?.weight ?? 0
@@ -36,10 +36,10 @@ struct QueryWorkload {
             }
             var statement = StatementPlan(text, ProfileWorkload.defaultNumbers)
             if let first = prepared.markers.columns.first {
-                place = (first.keyspace, first.table)
+                qualifiedName = (first.keyspace, first.table)
                 try await sample(prepared.markers.columns, into: &statement)
-            } else if place.table.isEmpty, let first = prepared.resultColumns.first {
-                place = (first.keyspace, first.table)
+            } else if qualifiedName.table.isEmpty, let first = prepared.resultColumns.first {
+                qualifiedName = (first.keyspace, first.table)
             }
             if share > 0 {
                 operations.append(
@@ -53,7 +53,8 @@ struct QueryWorkload {
             throw BenchError("There is no \(unknown.name): the statements are named query1, query2 and so on.")
         }
         return WorkloadPlan(
-            name: "query", schema: [], keyspace: place.keyspace, table: place.table, usesKeyspace: isNamed,
+            name: "query", schema: [], keyspace: qualifiedName.keyspace, table: qualifiedName.table,
+            usesKeyspace: isNamed,
             preloadOperation: nil,
             operations: operations, needsRows: false)
     }

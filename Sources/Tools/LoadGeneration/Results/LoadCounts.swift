@@ -54,11 +54,11 @@ package struct LoadCounts: Sendable {
         sentCounts[target] &+= count
     }
 
-    package mutating func noteError(_ kind: FailureKind, _ words: String, count: Int = 1) {
+    package mutating func noteError(_ kind: FailureKind, _ message: String, count: Int = 1) {
         errorsByKind[kind, default: 0] += count
         errorCount += count
-        if errorMessages[words] == nil, errorMessages.count >= LoadCounts.errorMessageLimit { return }
-        errorMessages[words, default: 0] += count
+        if errorMessages[message] == nil, errorMessages.count >= LoadCounts.errorMessageLimit { return }
+        errorMessages[message, default: 0] += count
     }
 
     package mutating func add(_ other: LoadCounts) {

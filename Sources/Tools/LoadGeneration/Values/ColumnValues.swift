@@ -171,8 +171,8 @@ enum RandomBytes {
     }
 
     /// Appends bytes from a pool, starting at an offset and wrapping around.
-    static func fill(_ place: Int, _ count: Int, from pool: [UInt8], to writer: inout ByteWriter) {
-        var offset: Int = place & (byteCount - 1)
+    static func fill(_ poolOffset: Int, _ count: Int, from pool: [UInt8], to writer: inout ByteWriter) {
+        var offset: Int = poolOffset & (byteCount - 1)
         var left: Int = count
         pool.withUnsafeBytes { bytes in
             while left > 0 {

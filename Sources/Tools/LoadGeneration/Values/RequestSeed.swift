@@ -13,10 +13,10 @@ package struct RequestSeed: Sendable {
     /// The write timestamp of a verified row (microseconds since 1970), or a number from an earlier response.
     var carried: Int64 = 0
 
-    package init(row: UInt64 = 0, place: UInt64 = 0, noise: UInt64 = 0, carried: Int64 = 0) {
+    package init(row: UInt64 = 0, rowIndex: UInt64 = 0, randomBits: UInt64 = 0, carried: Int64 = 0) {
         self.row = row
-        self.rowIndex = place
-        self.randomBits = noise
+        self.rowIndex = rowIndex
+        self.randomBits = randomBits
         self.carried = carried
     }
 }
@@ -166,10 +166,10 @@ package struct MarkerValue: Sendable {
             writer.write(seed.row)
         case .bytes(let count, let index):
             writer.write(UInt32(truncatingIfNeeded: count))
-            RandomBytes.fill(place(index, seed), count, from: RandomBytes.pool, to: &writer)
+            RandomBytes.fill(poolOffset(index, seed), count, from: RandomBytes.pool, to: &writer)
         case .text(let count, let index):
             writer.write(UInt32(truncatingIfNeeded: count))
-            RandomBytes.fill(place(index, seed), count, from: RandomBytes.characters, to: &writer)
+            RandomBytes.fill(poolOffset(index, seed), count, from: RandomBytes.characters, to: &writer)
         case .ycsbKey: YCSBKey.write(seed.row, to: &writer)
         case .verified(let count, let index):
             VerifiedValue.write(count, index: index, row: seed.row, version: seed.carried, to: &writer)
@@ -197,7 +197,7 @@ package struct MarkerValue: Sendable {
         }
     }
 
-    private func place(_ index: Int, _ seed: RequestSeed) -> Int {
+    private func poolOffset(_ index: Int, _ seed: RequestSeed) -> Int {
         let shift = UInt64(index &* 11 & 63)
         return Int(truncatingIfNeeded: seed.randomBits << shift | seed.randomBits >> (64 - shift))
     }

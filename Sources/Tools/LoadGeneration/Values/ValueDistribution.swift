@@ -76,12 +76,12 @@ package struct ValueDistribution: Sendable, Equatable {
         case .extreme(let form, let scale):
             return clamped(Double(least) + Self.extreme(Self.share(bits), form, scale))
         case .quantizedExtreme(let form, let scale, let partCount):
-            let place: Double = Self.share(bits) * partCount
-            let part: Double = place.rounded(.down)
+            let scaled: Double = Self.share(bits) * partCount
+            let part: Double = scaled.rounded(.down)
             let start: Double = Self.extreme(part / partCount, form, scale)
             let end: Double =
                 part + 1 >= partCount ? Double(most - least) + 1 : Self.extreme((part + 1) / partCount, form, scale)
-            return clamped(Double(least) + start + (place - part) * max(0, end - start))
+            return clamped(Double(least) + start + (scaled - part) * max(0, end - start))
         }
     }
 

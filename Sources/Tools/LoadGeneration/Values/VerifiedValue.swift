@@ -25,10 +25,10 @@ package enum VerifiedValue {
         let wanted: UInt64 = checksum(number, index, Int64(bitPattern: version))
         guard found == wanted else { return nil }
         let characters: [UInt8] = RandomBytes.characters
-        var place = Int(truncatingIfNeeded: found) & (characters.count - 1)
+        var characterIndex = Int(truncatingIfNeeded: found) & (characters.count - 1)
         for byte in value[minimumByteCount...] {
-            guard byte == characters[place] else { return nil }
-            place = (place + 1) & (characters.count - 1)
+            guard byte == characters[characterIndex] else { return nil }
+            characterIndex = (characterIndex + 1) & (characters.count - 1)
         }
         return Int64(bitPattern: version)
     }

@@ -130,7 +130,7 @@ package final class LoadOperation: Sendable {
         let head: Int = writer.count
         writer.write(plan.type.rawValue)
         writer.write(UInt16(0))
-        var place = 0
+        var statementCount = 0
         var one: RequestSeed = seed
         partitions: for partition in 0..<plan.partitionCount(seed) {
             one.row = sequence.row(partition, after: seed.row)
@@ -139,12 +139,12 @@ package final class LoadOperation: Sendable {
             let wanted: UInt64 = plan.rowCount(of: rowCount, one.randomBits)
             // Divide the partition into `wanted` equal parts and pick one row from each.
             let part: UInt64 = rowCount / wanted
-            let sentCount: UInt64 = min(wanted, UInt64(max(0, start - place)))
-            place += Int(sentCount)
+            let sentCount: UInt64 = min(wanted, UInt64(max(0, start - statementCount)))
+            statementCount += Int(sentCount)
             for index in sentCount..<wanted {
-                defer { place += 1 }
+                defer { statementCount += 1 }
                 if writer.count - head >= Self.batchByteLimit || written.rows == Int(UInt16.max) {
-                    written.next = place
+                    written.next = statementCount
                     break partitions
                 }
                 one.rowIndex = index &* part &+ scattered(one.randomBits &+ index) % part
@@ -167,7 +167,7 @@ extension BatchPlan {
     }
 
     /// How many of a partition's rows are written.
-    fileprivate func rowCount(of all: UInt64, _ noise: UInt64) -> UInt64 {
-        min(all, max(1, UInt64((Double(all) * rows.value(noise)).rounded())))
+    fileprivate func rowCount(of all: UInt64, _ randomBits: UInt64) -> UInt64 {
+        min(all, max(1, UInt64((Double(all) * rows.value(randomBits)).rounded())))
     }
 }

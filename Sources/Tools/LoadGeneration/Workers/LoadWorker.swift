@@ -90,7 +90,7 @@ package final class LoadWorker: @unchecked Sendable {
         return counts
     }
 
-    package func noteError(_ kind: FailureKind, _ words: String) { counts.noteError(kind, words) }
+    package func noteError(_ kind: FailureKind, _ message: String) { counts.noteError(kind, message) }
 
     /// Returns and clears the targets that have responded with UNPREPARED.
     package func takeUnpreparedTargets() -> Set<Int> {
@@ -291,14 +291,14 @@ package final class LoadWorker: @unchecked Sendable {
 
     /// Returns the least busy connection to a replica, preferring the row's shard. Falls back to any connection.
     private func route(_ token: Token?, _ routes: RouteTable, _ lane: LoadLane) -> LoadLane {
-        let holders: [Int] = token.map { routes.targets(of: $0) } ?? []
+        let replicas: [Int] = token.map { routes.targets(of: $0) } ?? []
         var (best, least): (LoadLane?, Int) = (nil, .max)
         // The search starts at another connection each time, or the first replica would win every tie.
         turn = turn + 1 < lanes.count ? turn + 1 : 0
         for step in turn..<(turn + lanes.count) {
             let other: LoadLane = lanes[step < lanes.count ? step : step - lanes.count]
             guard !other.isBroken, other.pipeline.inFlightCount < other.pipeline.inFlightLimit else { continue }
-            guard holders.isEmpty || holders.contains(other.target) else { continue }
+            guard replicas.isEmpty || replicas.contains(other.target) else { continue }
             // A node without shards is as good as the right shard.
             let isElsewhere: Bool = token.flatMap { other.shard?.owns($0) } == false
             let cost: Int = other.inFlightCount + (isElsewhere ? other.pipeline.inFlightLimit : 0)
@@ -336,8 +336,8 @@ package final class LoadWorker: @unchecked Sendable {
         guard load != nil else { return }
         newRowCount = load?.sequence.newRowCount ?? 0
         load = nil
-        let tell: (@Sendable (Int) -> Void)? = onEnd
+        let notify: (@Sendable (Int) -> Void)? = onEnd
         onEnd = nil
-        tell?(backlog)
+        notify?(backlog)
     }
 }

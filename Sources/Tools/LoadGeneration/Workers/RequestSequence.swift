@@ -9,7 +9,7 @@ package struct RequestSequence: Sendable {
         /// The index of the operation in the workload.
         package let operation: Int
         /// Random bits for the values.
-        package let noise: UInt64
+        package let randomBits: UInt64
     }
 
     private enum Order: Sendable {
@@ -78,7 +78,7 @@ package struct RequestSequence: Sendable {
         let bits: UInt64 = generator.next()
         switch order {
         case .random(let distribution):
-            let noise: UInt64 = generator.next()
+            let randomBits: UInt64 = generator.next()
             let row: UInt64 =
                 switch distribution {
                 case .uniform: bits.multipliedFullWidth(by: rows).high
@@ -87,16 +87,16 @@ package struct RequestSequence: Sendable {
                 case .latest: latest(bits)
                 case .hotspot: hotspot(bits)
                 }
-            return Choice(row: row, operation: operation(noise), noise: noise)
+            return Choice(row: row, operation: operation(randomBits), randomBits: randomBits)
         case .drawn(let distribution):
-            let noise: UInt64 = generator.next()
+            let randomBits: UInt64 = generator.next()
             let row = UInt64(bitPattern: distribution.value(bits))
-            return Choice(row: row, operation: operation(noise), noise: noise)
+            return Choice(row: row, operation: operation(randomBits), randomBits: randomBits)
         case .sequential(let step, let end):
             let row: UInt64 = nextRow
             nextRow &+= step
             if let end, nextRow >= end { nextRow = first }
-            return Choice(row: row, operation: operation(bits), noise: bits)
+            return Choice(row: row, operation: operation(bits), randomBits: bits)
         }
     }
 
@@ -121,10 +121,10 @@ package struct RequestSequence: Sendable {
     /// Makes a sequential order return an unused row again.
     mutating func rewind(to row: UInt64) { nextRow = row }
 
-    private func operation(_ noise: UInt64) -> Int {
-        let place = UInt32(truncatingIfNeeded: noise >> 32)
+    private func operation(_ randomBits: UInt64) -> Int {
+        let sample = UInt32(truncatingIfNeeded: randomBits >> 32)
         var index = 0
-        while index < limits.count, place >= limits[index] { index &+= 1 }
+        while index < limits.count, sample >= limits[index] { index &+= 1 }
         return index
     }
 

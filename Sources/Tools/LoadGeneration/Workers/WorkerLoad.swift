@@ -57,7 +57,7 @@ package final class WorkerLoad: @unchecked Sendable {
         remainingCount &-= 1
         let choice: RequestSequence.Choice = choose()
         let operation: LoadOperation = operations[choice.operation]
-        var seed = RequestSeed(row: choice.row, noise: choice.noise)
+        var seed = RequestSeed(row: choice.row, randomBits: choice.randomBits)
         if case .batch(let batch) = operation.form, sequence.skip(batch.partitionCount(seed), from: seed.row), !wraps {
             remainingCount = 0
         }
@@ -77,13 +77,13 @@ package final class WorkerLoad: @unchecked Sendable {
     private func choose() -> RequestSequence.Choice {
         let choice: RequestSequence.Choice = sequence.next()
         guard let lookback else { return choice }
-        if choice.operation != lookback.insert, let row = lookback.row(scattered(~choice.noise)) {
+        if choice.operation != lookback.insert, let row = lookback.row(scattered(~choice.randomBits)) {
             sequence.rewind(to: choice.row)
-            return RequestSequence.Choice(row: row, operation: choice.operation, noise: choice.noise)
+            return RequestSequence.Choice(row: row, operation: choice.operation, randomBits: choice.randomBits)
         }
         lookback.remainingWriteCount -= 1
         if lookback.remainingWriteCount == 0 { remainingCount = 0 }
-        return RequestSequence.Choice(row: choice.row, operation: lookback.insert, noise: choice.noise)
+        return RequestSequence.Choice(row: choice.row, operation: lookback.insert, randomBits: choice.randomBits)
     }
 
     func putBack(_ operation: Int, _ seed: RequestSeed) { unsent.append((operation, seed)) }

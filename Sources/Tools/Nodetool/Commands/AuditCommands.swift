@@ -6,7 +6,7 @@ enum AuditCommands {
     static let all: [NodetoolCommand] = [
         NodetoolCommand(
             "enableauditlog", "Enable audit logging until the node restarts",
-            options: options.map { NodetoolCommand.Option([$0.name], value: $0.value, $0.meaning) } + archiving
+            options: options.map { NodetoolCommand.Option([$0.name], value: $0.value, $0.help) } + archiving
         ) { (call) throws(AdminClientError) in
             if call.value("--archive-command") != nil {
                 throw .invalid("Archive commands are not supported: have a log shipper follow the audit log files.")
@@ -29,7 +29,7 @@ enum AuditCommands {
     ]
 
     /// An omitted option keeps its value from the node's configuration.
-    private static let options: [(name: String, setting: String, value: String, meaning: String)] = [
+    private static let options: [(name: String, setting: String, value: String, help: String)] = [
         (
             "--logger", "logger", "NAME",
             "FileAuditLogger or BinAuditLogger to write files, NodeLogAuditLogger to write to the node's log."
@@ -48,6 +48,6 @@ enum AuditCommands {
 
     private static let archiving: [NodetoolCommand.Option] = [
         .init(["--archive-command"], value: "COMMAND", "Rejected: archive commands are not supported."),
-        .init(["--max-archive-retries"], value: "N", "Nothing is archived.", isNeedless: true),
+        .init(["--max-archive-retries"], value: "N", "Archiving is not supported.", isNeedless: true),
     ]
 }

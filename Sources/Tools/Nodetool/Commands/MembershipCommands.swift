@@ -194,8 +194,8 @@ enum MembershipText {
             if change["share"] != .null, !change["is_queued"].isTrue {
                 line += ", \(NumberText.percent(change["share"].decimalValue, places: 1)) streamed"
             }
-            let words: String = change["waits_for"].plainText
-            return line + (words.isEmpty ? "" : ": \(words)") + "\n"
+            let waitReason: String = change["waits_for"].plainText
+            return line + (waitReason.isEmpty ? "" : ": \(waitReason)") + "\n"
         }.joined()
     }
 }

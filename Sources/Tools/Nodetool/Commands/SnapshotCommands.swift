@@ -55,7 +55,7 @@ enum SnapshotCommands {
         ])
         let tables: [String] = call.values("-cf")
         let lists: [String] = call.values("-kt").flatMap { $0.split(separator: ",").map { String($0) } }
-        var words: String = call.operands.isEmpty ? "all keyspaces" : call.operands.joined(separator: ", ")
+        var subject: String = call.operands.isEmpty ? "all keyspaces" : call.operands.joined(separator: ", ")
         if !tables.isEmpty {
             guard call.operands.count == 1 else {
                 throw .invalid("When specifying the table for a snapshot, you must specify one and only one keyspace")
@@ -68,7 +68,7 @@ enum SnapshotCommands {
                 )
             }
             query += .many("tables", lists)
-            words = lists.joined(separator: ", ")
+            subject = lists.joined(separator: ", ")
         } else if call.operands.count == 1 {
             query += .tables(call.operands)
         } else if !call.operands.isEmpty {
@@ -77,7 +77,7 @@ enum SnapshotCommands {
         let json: JSONValue = try await call.operate("/snapshot", query)
         let name: String = json["result"]["name"].plainText
         let text: String =
-            "Requested creating snapshot(s) for [\(words)] with snapshot name [\(name)] and options "
+            "Requested creating snapshot(s) for [\(subject)] with snapshot name [\(name)] and options "
             + "{skipFlush=\(call.has("-sf"))}\nSnapshot directory: \(name)\n"
         return NodetoolOutput(json, text)
     }

@@ -51,8 +51,8 @@ enum StatisticsCommands {
             .tables(operands)
             + .given(["duration": duration, "size": call.value("-s"), "top": call.value("-k")])
         // The node responds only after the sampling period.
-        let patient = try await call.withTimeout(for: duration)
-        let json: JSONValue = try await patient.get("/toppartitions", query)
+        let client = try await call.withTimeout(for: duration)
+        let json: JSONValue = try await client.get("/toppartitions", query)
         let known: [String] = ["READS", "WRITES", "WRITE_SIZE"]
         let wanted: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? known
         guard wanted.allSatisfy(known.contains) else {

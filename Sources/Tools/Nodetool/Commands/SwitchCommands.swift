@@ -16,11 +16,11 @@ enum SwitchCommands {
 
     /// Creates a command that prints a one-line status.
     private static func statusCommand(
-        _ name: String, _ summary: String, _ path: String, _ words: @escaping @Sendable (JSONValue) -> String
+        _ name: String, _ summary: String, _ path: String, _ describe: @escaping @Sendable (JSONValue) -> String
     ) -> NodetoolCommand {
         NodetoolCommand(name, summary) { (call) throws(AdminClientError) in
             let json: JSONValue = try await call.get(path)
-            return NodetoolOutput(json, words(json) + "\n")
+            return NodetoolOutput(json, describe(json) + "\n")
         }
     }
 
@@ -32,8 +32,8 @@ enum SwitchCommands {
         options: [.init(["--wait"], value: "SECONDS", "Wait up to this long for it to become safe.")]
     ) { (call) throws(AdminClientError) in
         let wait: String = call.value("--wait") ?? "0"
-        let patient: AdminClient = call.client.withTimeout(for: .seconds(30 + min(Int(wait) ?? 0, 3_600)))
-        let json: JSONValue = try await patient.get("/stop", .given(["wait": wait]), as: Document.self).json
+        let client: AdminClient = call.client.withTimeout(for: .seconds(30 + min(Int(wait) ?? 0, 3_600)))
+        let json: JSONValue = try await client.get("/stop", .given(["wait": wait]), as: Document.self).json
         return NodetoolOutput(json, "This node may be stopped.\n")
     }
 

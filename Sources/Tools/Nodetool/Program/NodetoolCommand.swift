@@ -12,10 +12,10 @@ package struct NodetoolCommand: Sendable, Equatable {
         /// Whether the option is accepted only for compatibility with Cassandra. `help` then says why it has no effect.
         let isIgnored: Bool
 
-        init(_ names: [String], value: String? = nil, _ meaning: String, isNeedless: Bool = false) {
+        init(_ names: [String], value: String? = nil, _ help: String, isNeedless: Bool = false) {
             self.names = names
             self.value = value
-            self.help = meaning
+            self.help = help
             self.isIgnored = isNeedless
         }
     }

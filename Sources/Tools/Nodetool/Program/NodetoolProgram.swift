@@ -58,8 +58,10 @@ package struct NodetoolProgram: Sendable {
             writeError("nodetool: \(error.message)\nSee 'nodetool help' or 'nodetool help COMMAND'.\n")
             return NodetoolProgram.usageError
         }
-        if !parsed.isPortGiven, let place = localNodes.first(where: { !parsed.isHostGiven || $0.host == parsed.host }) {
-            (parsed.host, parsed.port) = (place.host, place.port)
+        if !parsed.isPortGiven,
+            let localNode = localNodes.first(where: { !parsed.isHostGiven || $0.host == parsed.host })
+        {
+            (parsed.host, parsed.port) = (localNode.host, localNode.port)
         }
         switch parsed.request {
         case .help(nil): write(NodetoolHelp.overview)
@@ -182,18 +184,18 @@ package struct NodetoolProgram: Sendable {
         _ arguments: NodetoolArguments
     ) async throws(AdminClientError) -> (any TransportSecurity)? {
         guard arguments.usesTLS else { return nil }
-        var wanted = ClientSecurity()
-        wanted.hostName = arguments.host
-        wanted.verification = arguments.skipsVerification ? .none : .full
-        if let path = arguments.trustFile { wanted.trusted = try await bytes(of: path, "--cafile file") }
+        var clientSecurity = ClientSecurity()
+        clientSecurity.hostName = arguments.host
+        clientSecurity.verification = arguments.skipsVerification ? .none : .full
+        if let path = arguments.trustFile { clientSecurity.trusted = try await bytes(of: path, "--cafile file") }
         let certificateFile: String? = arguments.certificateFile ?? arguments.keyFile
         if let certificateFile {
-            wanted.identity = TransportIdentity(
+            clientSecurity.identity = TransportIdentity(
                 certificateChain: try await bytes(of: certificateFile, "--cert file"),
                 privateKey: try await bytes(of: arguments.keyFile ?? certificateFile, "--key file"))
         }
         do throws(NetworkError) {
-            return try await host.network.prepare(wanted)
+            return try await host.network.prepare(clientSecurity)
         } catch {
             switch error {
             case .insecure(.malformedTrust):

@@ -19,9 +19,9 @@ enum CorruptionText {
                 since == .null
                 ? "" : "All SSTables have been verified since \(TimestampText.text(Int64(since.integerValue)))\n"
         }
-        let damaged: [JSONValue] = json["damaged"].elements
-        text += "Corrupt SSTables: \(damaged.count); repaired: \(json["whole_again"].plainText)\n"
-        for file in damaged {
+        let corrupt: [JSONValue] = json["damaged"].elements
+        text += "Corrupt SSTables: \(corrupt.count); repaired: \(json["whole_again"].plainText)\n"
+        for file in corrupt {
             let state: String =
                 switch file["state"].plainText {
                 case "being_read": "assessing data loss"

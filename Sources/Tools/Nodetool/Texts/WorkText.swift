@@ -211,7 +211,7 @@ enum OperationText {
             let seconds: String = NumberText.decimal(operation["duration_ms"].decimalValue / 1_000, places: 1)
             let activity: String = operation["activity"] == .null ? "" : operation["activity"].plainText
             // A repair reports its activity as numbers, which need formatting. An error is already text.
-            let told: String =
+            let detail: String =
                 operation["error"] == .null
                 ? RepairText.progress(activity: activity) ?? activity : operation["error"].plainText
             var (done, total, unit) = (
@@ -222,7 +222,7 @@ enum OperationText {
             }
             table.add(
                 operation["id"].plainText, operation["operation"].plainText, operation["state"].plainText, done, total,
-                unit, seconds, told)
+                unit, seconds, detail)
         }
         return table.text()
     }
