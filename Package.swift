@@ -172,8 +172,7 @@ let layers: [Target] = [
         "Backup",
         imports: [
             "Archiving", "AdminProtocol", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment",
-            "DataModel",
-            "Primitives", logging,
+            "DataModel", "Primitives", logging,
         ], unoptimised),
     // Java's regular expressions, on PCRE2.
     layer("JavaRegex", imports: ["CPCRE2"]),
@@ -210,16 +209,13 @@ let layers: [Target] = [
         "NodeCore",
         imports: [
             "NodeRuntime", "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage",
-            "Cluster",
-            "Environment",
-            "Backup", "Views", "ChangeFeeds", "DataModel", "Primitives", logging,
+            "Cluster", "Environment", "Backup", "Views", "ChangeFeeds", "DataModel", "Primitives", logging,
         ], unoptimised),
     layer(
         "NativeTransport",
         imports: [
             "NodeRuntime", "NodeCore", "Query", "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel",
-            "Primitives",
-            logging,
+            "Primitives", logging,
         ]),
     // Formats metrics and keeps their history.
     layer(
@@ -236,9 +232,8 @@ let layers: [Target] = [
         "AdminService",
         imports: [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles",
-            "Query",
-            "AdminProtocol", "AntiEntropy", "CQL", "Coordination",
-            "Backup", "Views", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
+            "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Backup", "Views", "Storage", "Cluster",
+            "Environment", "DataModel", "Primitives", "CWebAssets", logging,
         ], unoptimised),
     layer("Server", imports: ["NodeRuntime", "NativeTransport", "AdminService", "NodeCore", "Environment"]),
     // The CQL driver.
@@ -266,8 +261,7 @@ let layers: [Target] = [
         "MartletEmbedded",
         imports: [
             "NodeRuntime", "MartletClient", "Server", "NodeCore", "PasswordHost", "SystemHost", "Driver", "Environment",
-            "Primitives",
-            logging,
+            "Primitives", logging,
         ], unoptimised),
     // Optimised in debug builds too, where the tests would spend a quarter of their time in it.
     layer("SimulatedHost", imports: ["Environment", "Primitives"], [.unsafeFlags(["-O"])]),
@@ -275,8 +269,7 @@ let layers: [Target] = [
         "Simulation",
         imports: [
             "NodeRuntime", "Server", "NodeCore", "Driver", "SimulatedHost", "Storage", "Cluster", "CQL", "Environment",
-            "DataModel",
-            "Primitives", "AdminProtocol",
+            "DataModel", "Primitives", "AdminProtocol",
         ]),
     // CQL's data semantics in plain code. It imports nothing, so that it cannot share a bug with the engine.
     layer("ReferenceModel"),
@@ -310,10 +303,8 @@ let layers: [Target] = [
         "martlet",
         imports: [
             "NodeRuntime", "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore",
-            "Driver", "Bench",
-            "Shell", "Nodetool",
-            "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport", "KafkaHost", "CQL",
-            "YAML", "Environment", "Primitives", arguments, logging,
+            "Driver", "Bench", "Shell", "Nodetool", "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport",
+            "KafkaHost", "CQL", "YAML", "Environment", "Primitives", arguments, logging,
         ] + (omitsTLS ? [] : ["TLSHost"]), unoptimised + (omitsTLS ? [.define("WITHOUT_TLS")] : [])),
     // Simulates whole clusters from a seed. It is not shipped.
     program("martlet-simulate", imports: ["Simulation", "Differential", "SystemHost", "Environment", arguments]),
@@ -360,8 +351,7 @@ let testTargets: [Target] = [
         "QueryTests",
         imports: [
             "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment",
-            "DataModel",
-            "Primitives",
+            "DataModel", "Primitives",
         ]),
     tests("DriverTests", imports: ["Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
@@ -383,17 +373,14 @@ let testTargets: [Target] = [
     tests(
         "DevelopmentClusterTests",
         imports: [
-            "DevelopmentCluster", "AdminProtocol", "SimulatedHost", "Driver", "Environment", "DataModel",
-            "Primitives",
+            "DevelopmentCluster", "AdminProtocol", "SimulatedHost", "Driver", "Environment", "DataModel", "Primitives",
         ]),
     tests(
         "ServerTests",
         imports: [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService",
-            "AdminProtocol",
-            "Backup", "Views", "Simulation", "SimulatedHost", "Driver",
-            "NativeTransport", "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel",
-            "Primitives", logging,
+            "AdminProtocol", "Backup", "Views", "Simulation", "SimulatedHost", "Driver", "NativeTransport", "Query",
+            "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
     tests(
         "EndToEndTests",
@@ -412,8 +399,7 @@ let testTargets: [Target] = [
         "TLSHostTests",
         imports: [
             "NodeRuntime", "TLSHost", "SystemHost", "Server", "NodeCore", "Nodetool", "Driver", "Cluster", "CQL",
-            "Environment",
-            "DataModel", "Primitives",
+            "Environment", "DataModel", "Primitives",
         ] + security,
         excluding: ["Resources"]),
     tests("S3HostTests", imports: ["S3Host", "Backup", "SystemHost", "SimulatedHost", "Environment", "Primitives"]),
@@ -422,8 +408,7 @@ let testTargets: [Target] = [
         "SimulationTests",
         imports: [
             "Cluster", "Simulation", "SimulatedHost", "Driver", "Server", "NodeCore", "Storage", "CQL", "Environment",
-            "DataModel",
-            "Primitives",
+            "DataModel", "Primitives",
         ]),
     // What Cassandra answers to the scripts of Tests/Oracle.
     tests(
