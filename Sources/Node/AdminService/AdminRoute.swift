@@ -86,9 +86,9 @@ package enum AdminResponse: Sendable {
 }
 
 extension HTTPRequest {
-    /// Returns an integer parameter, or `usual` if it is absent.
-    func number(_ name: String, usual: Int, in range: ClosedRange<Int>) throws(AdminFailure) -> Int {
-        guard let text = parameter(name) else { return usual }
+    /// Returns an integer parameter, or `defaultValue` if it is absent.
+    func number(_ name: String, defaultValue: Int, in range: ClosedRange<Int>) throws(AdminFailure) -> Int {
+        guard let text = parameter(name) else { return defaultValue }
         guard let value = Int(text), range.contains(value) else {
             throw .invalid("\(name) must be a number from \(range.lowerBound) to \(range.upperBound), not \(text).")
         }

@@ -158,7 +158,7 @@ package struct AdminRoutes: Sendable {
                 throw .unavailable(readiness.reason ?? "The node is not ready.")
             },
             AdminRoute(.get, "/stop") { (request) throws(AdminFailure) in
-                let wait: Int = try request.number("wait", usual: 0, in: 0...3_600)
+                let wait: Int = try request.number("wait", defaultValue: 0, in: 0...3_600)
                 return switch try await node.stopAdvisor.stopAdvice(within: .seconds(wait)) {
                 case .yes: .json(.record(["may_stop": .boolean(true)]))
                 case .notNow(let reason): .failure(status: 503, reason: reason)

@@ -23,9 +23,9 @@ package final class AdminServer: Sendable {
 
     package var address: SocketAddress { listener.address }
 
-    private init(listener: any Listener, door: AdminConnectionRegistry, loop: any Loop) {
+    private init(listener: any Listener, registry: AdminConnectionRegistry, loop: any Loop) {
         self.listener = listener
-        self.registry = door
+        self.registry = registry
         self.loop = loop
     }
 
@@ -44,20 +44,21 @@ package final class AdminServer: Sendable {
         limits: Limits = Limits(), on host: Host
     ) async throws(NetworkError) -> AdminServer {
         let loop: any Loop = host.loops[0]
-        let door = AdminConnectionRegistry(routes: routes, limits: limits, background: host.background, time: host.time)
+        let registry = AdminConnectionRegistry(
+            routes: routes, limits: limits, background: host.background, time: host.time)
         let listener: any Listener = try await host.network.listen(at: address, on: [loop], security: security) {
-            AdminConnection(door: door, loop: $0)
+            AdminConnection(registry: registry, loop: $0)
         }
-        return AdminServer(listener: listener, door: door, loop: loop)
+        return AdminServer(listener: listener, registry: registry, loop: loop)
     }
 
     /// Stops listening and closes all connections.
     package func stop() async {
         await listener.close()
-        let (loop, door) = (self.loop, self.registry)
+        let (loop, registry) = (self.loop, self.registry)
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             loop.execute {
-                door.closeAll()
+                registry.closeAll()
                 continuation.resume()
             }
         }
@@ -133,8 +134,8 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     private var timer: (any LoopTimer)?
     private var hasInputEnded = false
 
-    init(door: AdminConnectionRegistry, loop: any Loop) {
-        self.registry = door
+    init(registry: AdminConnectionRegistry, loop: any Loop) {
+        self.registry = registry
         self.loop = loop
     }
 

@@ -49,8 +49,8 @@ package protocol ClusterReporting: Sendable {
 
 /// Advises on stopping a node.
 package protocol StopAdvising: Sendable {
-    /// Returns whether the node may be stopped now, waiting up to `patience` for that to become true.
-    func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice
+    /// Returns whether the node may be stopped now, waiting up to `timeout` for that to become true.
+    func stopAdvice(within timeout: Duration) async throws(AdminFailure) -> StopAdvice
 }
 
 /// Reports and controls hinted handoff.

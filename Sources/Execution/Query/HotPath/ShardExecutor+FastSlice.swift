@@ -141,15 +141,17 @@ extension ShardExecutor {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
         guard group.isMet(by: alive), store.log.failure == nil else { return .notFast }
         let hasStopped: Bool = run.isDone || run.isPageFull
-        var asked = PageRequest(
+        var pageRequest = PageRequest(
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
             graceStart: statement.table.definition.options.graceStart(at: run.now),
             rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
             tombstoneLimit: run.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
-        asked.command.columns = nil
-        asked.omitsDeadRows = coordination.view.messages.formats >= .liveRows
-        let (writer, cursor) = (buffers.pageWriter(for: asked), statement.store.unmeteredCursor(asked.command))
+        pageRequest.command.columns = nil
+        pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
+        let (writer, cursor) = (
+            buffers.pageWriter(for: pageRequest), statement.store.unmeteredCursor(pageRequest.command)
+        )
         let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: ShardExecutor.digestStepLimit)
         turnStepCount &+= writer.stepCount
         guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
@@ -164,10 +166,10 @@ extension ShardExecutor {
         reply(&pending.reply)
         pending.request.write(request.body)
         let question = RowReads.Question(
-            table: asked.table, token: command.partitions.start.token, group: group,
+            table: pageRequest.table, token: command.partitions.start.token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         coordination.rowReads.begin(
-            pending, question, plan, asked, page, position: max(position, cursor.lastPosition), alive: alive,
+            pending, question, plan, pageRequest, page, position: max(position, cursor.lastPosition), alive: alive,
             observer: observer, tag: request.tag)
         return .pending
     }

@@ -28,8 +28,8 @@ struct BackupQuery {
         return value
     }
 
-    mutating func flag(_ name: BackupParameter, default usual: Bool = false) throws(AdminFailure) -> Bool {
-        guard let text = optional(name) else { return usual }
+    mutating func flag(_ name: BackupParameter, default defaultValue: Bool = false) throws(AdminFailure) -> Bool {
+        guard let text = optional(name) else { return defaultValue }
         guard let value = Bool(text.lowercased()) else { throw .invalid("\(name.rawValue) must be true or false.") }
         return value
     }

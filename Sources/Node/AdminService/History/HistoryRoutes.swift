@@ -39,9 +39,9 @@ struct HistoryRoutes: Sendable {
         let (parts, metadata): (any HistoryParts, ClusterMetadata) = try source.current()
         // Without internode messages, every node would seem unresponsive.
         if let phase = draining.phase { throw .unavailable("The node is \(phase.rawValue).") }
-        let range: Int = try request.number("range", usual: 900, in: 1...Int(MetricHistory.spanSeconds))
+        let range: Int = try request.number("range", defaultValue: 900, in: 1...Int(MetricHistory.spanSeconds))
         let start: UInt64 = UInt64(clamping: parts.host.time.wallSeconds - Int64(range))
-        let since: UInt64 = max(start, UInt64(try request.number("since", usual: 0, in: 0...Int.max)))
+        let since: UInt64 = max(start, UInt64(try request.number("since", defaultValue: 0, in: 0...Int.max)))
         let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let exchange: HistoryExchange = HistoryExchange(

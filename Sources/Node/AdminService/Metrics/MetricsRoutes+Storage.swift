@@ -16,13 +16,13 @@ extension MetricsRoutes {
         writer.family("martlet_storage_refuses_writes", .gauge, "1 while the node rejects writes.")
         writer.sample(.none, health.writeRejection == nil ? 0 : 1)
         writer.family("martlet_storage_damaged_files", .gauge, "Corrupt SSTables in quarantine.")
-        let damaged: [QuarantinedSSTable] = health.setAside
-        if damaged.isEmpty { writer.sample(.none, 0) }
-        for file in damaged { writer.sample(MetricsWriter.Labels(["table": file.name, "file": file.path]), 1) }
+        let corruptFiles: [QuarantinedSSTable] = health.setAside
+        if corruptFiles.isEmpty { writer.sample(.none, 0) }
+        for file in corruptFiles { writer.sample(MetricsWriter.Labels(["table": file.name, "file": file.path]), 1) }
         writer.family(
             "martlet_storage_incomplete_ranges", .gauge, "Token ranges in which this node has lost data of a table.")
         let incomplete: [String: [QuarantinedSSTable]] = Dictionary(
-            grouping: damaged.filter { !$0.incompleteRanges.isEmpty }, by: \.name)
+            grouping: corruptFiles.filter { !$0.incompleteRanges.isEmpty }, by: \.name)
         if incomplete.isEmpty { writer.sample(.none, 0) }
         for (name, files) in incomplete.sorted(by: { $0.key < $1.key }) {
             writer.sample(

@@ -115,10 +115,10 @@ final class MetricsRoutes: Sendable {
         for end in certificates.expiries {
             writer.sample(MetricsWriter.Labels(["port": end.port.rawValue]), Int(clamping: end.seconds - now))
         }
-        let doors: UnprotectedPorts = parts.unprotectedPorts
+        let ports: UnprotectedPorts = parts.unprotectedPorts
         writer.family("martlet_open_doors", .gauge, "1 for each kind of access that is not protected.")
-        for door in UnprotectedPorts.PortExposure.allCases {
-            writer.sample(MetricsWriter.Labels(["door": door.rawValue]), doors.reasons[door] == nil ? 0 : 1)
+        for exposure in UnprotectedPorts.PortExposure.allCases {
+            writer.sample(MetricsWriter.Labels(["door": exposure.rawValue]), ports.reasons[exposure] == nil ? 0 : 1)
         }
         writer.family("martlet_node_impaired", .gauge, "1 for each capability that the node currently lacks.")
         let condition: NodeHealth = parts.condition.current

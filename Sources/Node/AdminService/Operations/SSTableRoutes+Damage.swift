@@ -24,7 +24,7 @@ extension SSTableRoutes {
             }
             SSTableRoutes.follow(tables, of: engine, operation)
             var count = 0
-            var damaged: [JSONValue] = []
+            var corruptFiles: [JSONValue] = []
             var waits: [String] = []
             for table in tables {
                 if operation.isStopRequested { throw CancellationError() }
@@ -33,7 +33,7 @@ extension SSTableRoutes {
                     await mender.healNow($0, acceptsLoss: acceptsLoss)
                 }
                 count += outcome.fileCount
-                damaged += outcome.corrupt.map { SSTableRoutes.record($0) }
+                corruptFiles += outcome.corrupt.map { SSTableRoutes.record($0) }
                 for found in outcome.corrupt {
                     guard case .pending(let reason) = found.fate else { continue }
                     let sentence: String = "\(found.file.name) is still incomplete: \(reason)."
@@ -42,7 +42,7 @@ extension SSTableRoutes {
             }
             guard waits.isEmpty else { throw AdminFailure.unavailable(waits.joined(separator: " ")) }
             return .record([
-                "files": .integer(count), "snapshot": .optional(snapshotName), "damaged": .array(damaged),
+                "files": .integer(count), "snapshot": .optional(snapshotName), "damaged": .array(corruptFiles),
             ])
         }
     }
@@ -86,7 +86,7 @@ extension SSTableRoutes {
         let parts: any SSTableRouteParts = try source.current().parts
         let engine: StorageEngine = parts.engine
         let patrol: ScrubProgress = try await withAdminFailure { try await engine.scrubProgress() }
-        let damaged: [JSONValue] = engine.health.setAside.map { file in
+        let corruptFiles: [JSONValue] = engine.health.setAside.map { file in
             let state: String = file.lost == nil ? "being_read" : (file.lost?.isEmpty == true ? "whole" : "incomplete")
             return .object(
                 SSTableRoutes.members(of: file) + [
@@ -99,7 +99,7 @@ extension SSTableRoutes {
             "bytes": .integer(patrol.byteCount),
             "all_read_since_ms": .optional(patrol.readSinceMicroseconds.map { Int($0 / 1_000) }),
             "found": .integer(patrol.corruptionCount), "whole_again": .integer(engine.health.healedCount),
-            "damaged": .array(damaged),
+            "damaged": .array(corruptFiles),
         ])
     }
 }

@@ -91,12 +91,12 @@ final class TableRoutes: Sendable {
         var members: [JSONValue.Member] = [
             JSONValue.Member(name: "total_number_of_tables", value: .integer(count))
         ]
-        var place = 0
-        while place < figures.count {
-            let keyspace: String = figures[place].table.keyspace
-            let own: [TableFigures] = figures[place...].prefix { $0.table.keyspace == keyspace }.map { $0 }
+        var firstIndex = 0
+        while firstIndex < figures.count {
+            let keyspace: String = figures[firstIndex].table.keyspace
+            let own: [TableFigures] = figures[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
             members.append(JSONValue.Member(name: keyspace, value: TableRoutes.keyspaceJSON(own)))
-            place += own.count
+            firstIndex += own.count
         }
         return .object(members)
     }
@@ -172,9 +172,9 @@ final class TableRoutes: Sendable {
     private func topPartitions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
-        let duration: Int = try request.number("duration", usual: 10_000, in: 1...600_000)
-        let capacity: Int = try request.number("size", usual: 1_024, in: 1...65_536)
-        let top: Int = try request.number("top", usual: 10, in: 1...1_000)
+        let duration: Int = try request.number("duration", defaultValue: 10_000, in: 1...600_000)
+        let capacity: Int = try request.number("size", defaultValue: 1_024, in: 1...65_536)
+        let top: Int = try request.number("top", defaultValue: 10, in: 1...1_000)
         guard isSampling.compareExchange(expected: false, desired: true, ordering: .acquiringAndReleasing).exchanged
         else { throw .unavailable("Another toppartitions sampling is already running.") }
         defer { isSampling.store(false, ordering: .releasing) }

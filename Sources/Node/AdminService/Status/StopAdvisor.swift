@@ -26,8 +26,8 @@ final class StopAdvisor: StopAdvising {
         self.draining = draining
     }
 
-    func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice {
-        var left: Duration = patience
+    func stopAdvice(within timeout: Duration) async throws(AdminFailure) -> StopAdvice {
+        var left: Duration = timeout
         // Limit the waiters: a disconnect is not noticed until the response, and they must not crowd out other probes.
         let waiters: Int = stopWaiterCount.wrappingAdd(1, ordering: .relaxed).newValue
         defer { stopWaiterCount.wrappingSubtract(1, ordering: .relaxed) }

@@ -87,8 +87,8 @@ final class RingMover: @unchecked Sendable {
         let present: [Int] = cluster.present
         let datacenter: String = shape.locations[node].datacenter
         let rest: Int = present.count { shape.locations[$0].datacenter == datacenter } - 1
-        let copies: Int = shape.factors.first { $0.datacenter == datacenter }?.count ?? 1
-        return present.count > RingMover.minimumNodeCount && rest >= copies
+        let replicationFactor: Int = shape.factors.first { $0.datacenter == datacenter }?.count ?? 1
+        return present.count > RingMover.minimumNodeCount && rest >= replicationFactor
     }
 
     /// Picks a node in the spare's datacenter for the spare to replace.

@@ -67,9 +67,9 @@ package enum ShellProgram {
     private static func runScript(
         _ options: ShellOptions, _ session: ShellSession, _ terminal: any ShellTerminal, _ files: any ShellFiles
     ) async -> Int32 {
-        var isSound: Bool
+        var didSucceed: Bool
         if let statements = options.statements {
-            isSound =
+            didSucceed =
                 await session.runScript(
                     Array(statements.utf8), source: "<stdin>", isArgument: true) != .failed
         } else if let path = options.file {
@@ -80,10 +80,10 @@ package enum ShellProgram {
                 terminal.writeError("Can't open '\(path)': \(error)\n")
                 return couldNotStart
             }
-            isSound = await session.runScript(contents, source: path, isArgument: false) != .failed
+            didSucceed = await session.runScript(contents, source: path, isArgument: false) != .failed
         } else {
-            isSound = await PipedScript.run(session)
+            didSucceed = await PipedScript.run(session)
         }
-        return isSound ? succeeded : statementFailed
+        return didSucceed ? succeeded : statementFailed
     }
 }
