@@ -32,7 +32,7 @@ struct OperatedCluster: Sendable {
         try cluster.run { cluster in
             for node in cluster.nodes.prefix(running ?? datacenters.count) { try await node.start() }
             let operated = OperatedCluster(cluster: cluster)
-            try await operated.wait(2)
+            try await cluster.waitUntilMembersAgree()
             try await operated.query("CREATE KEYSPACE k WITH replication = \(options(replication))")
             try await operated.query("CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH read_repair = 'NONE'")
             try await body(operated)
@@ -49,6 +49,9 @@ struct OperatedCluster: Sendable {
     subscript(index: Int) -> SimulatedNode { cluster.nodes[index] }
 
     func wait(_ seconds: Int) async throws { try await cluster.clients.sleep(for: .seconds(seconds)) }
+
+    /// See `SimulatedCluster.letTimePass`.
+    func letTimePass(_ duration: Duration) async throws { try await cluster.letTimePass(duration) }
 
     func query(_ texts: String..., at index: Int = 0, _ level: Consistency = .one) async throws {
         try await query(texts, at: index, level)
@@ -97,14 +100,15 @@ struct OperatedCluster: Sendable {
     }
 
     /// Kills nodes and waits until the others have noticed.
-    func kill(_ indexes: Int...) async throws {
+    func kill(_ indexes: Int..., sourceLocation: SourceLocation = #_sourceLocation) async throws {
         for index in indexes { self[index].kill() }
-        try await wait(15)
+        try await cluster.waitUntilSeenDown(indexes, sourceLocation: sourceLocation)
     }
 
-    func restart(_ indexes: Int...) async throws {
+    /// Restarts nodes and waits until they and the others see each other.
+    func restart(_ indexes: Int..., sourceLocation: SourceLocation = #_sourceLocation) async throws {
         for index in indexes { try await self[index].restart() }
-        try await wait(3)
+        try await cluster.waitUntilMembersAgree(sourceLocation: sourceLocation)
     }
 
     /// Flushes a node and restarts it without its SSTables.
@@ -146,19 +150,19 @@ struct OperatedCluster: Sendable {
                 return after
             }
         }
-        try await wait(1)
+        try await cluster.waitUntilMembersAgree()
     }
 
     /// Waits until no change is queued or under way.
-    func settle(at index: Int = 0) async throws {
-        for _ in 0..<120 where self[index].running?.isRingChanging == true { try await wait(1) }
-        try #require(self[index].running?.isRingChanging == false)
-        try await wait(1)
+    func settle(at index: Int = 0, sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await cluster.waitUntilRingIsStable(at: index, sourceLocation: sourceLocation)
     }
 
     /// Lets the automatic cleanup run on all nodes that are up.
-    func letCleanupRun() async throws {
+    func letCleanupRun(sourceLocation: SourceLocation = #_sourceLocation) async throws {
         for node in cluster.nodes where node.isUp { try await node.perform { try await $0.parts.engine.flush() } }
-        try await wait(70)
+        // The delay starts over if the ring has changed since it began.
+        try await letTimePass(RingOperations.Settings().cleanupDelay * 2)
+        try await cluster.waitUntilCleanedUp(sourceLocation: sourceLocation)
     }
 }
