@@ -46,7 +46,7 @@ import Testing
         let (cluster, connection) = try Self.started(ClusterShape(twoDatacentersOf: 6, copyCount: 2, rackCount: 1))
         try cluster.run { cluster in
             for node in killed { cluster.nodes[node].kill() }
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.waitUntilSeenDown(killed)
             for text in Self.statements {
                 let rows = try await Self.report(text, connection)
                 #expect(rows.count >= 8)
@@ -72,7 +72,7 @@ import Testing
         let (cluster, connection) = try Self.started(ClusterShape(nodeCount: 3, copyCount: 3))
         try cluster.run { cluster in
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.waitUntilSeenDown([1])
             cluster.nodes[2].machine.suspend()
             let quorum = try #require(try await Self.report("INSERT INTO k.t (id) VALUES (1)", connection)[.quorum])
             let addresses = cluster.nodes.map(\.address.hostText)

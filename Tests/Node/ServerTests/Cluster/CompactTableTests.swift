@@ -85,7 +85,7 @@ import Testing
             try await fill(nodes)
             try await dropCompactStorage(nodes)
             try await nodes.restart(2)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             try await nodes.kill(0, 1)
             #expect(try await rows(nodes, at: 2) == Self.ordinaryRows)
         }

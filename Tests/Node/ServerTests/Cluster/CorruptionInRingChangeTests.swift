@@ -47,8 +47,9 @@ import Testing
             let removal = LoopWork<Void, any Error>("remove", on: host.loops[0], of: host) {
                 _ = try await nodes.ring(at: 1) { try await $0.remove(dead) }
             }
-            try await nodes.wait(90)
-            try #require(nodes[1].running?.parts.metadata.current?.member(dead)?.state == .left)
+            try await nodes.cluster.waitUntil("the dead node is removed", within: 120) {
+                nodes[1].running?.parts.metadata.current?.member(dead)?.state == .left
+            }
             try await removal.value()
             #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
         }

@@ -63,9 +63,10 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
             let (parts, left) = (try #require(nodes[0].running).parts, try nodes.id(1))
             #expect(try await nodes[1].perform { try await $0.decommission() })
-            try await nodes.wait(31)
+            try await nodes.cluster.waitUntil("the node is disconnected", within: 31) {
+                !parts.coordination.parts.messages.shards[0].knows(left)
+            }
             #expect(!parts.gossip.liveness.isAlive(left))
-            #expect(!parts.coordination.parts.messages.shards[0].knows(left))
         }
     }
 }

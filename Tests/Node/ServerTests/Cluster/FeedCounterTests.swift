@@ -44,7 +44,7 @@ import Testing
             try await cluster.execute(Self.table)
             try await Self.count(at: [0, 1, 2], cluster)
             cluster.nodes[down].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([down])
             try await Self.count(at: others, cluster)
             let values = try await Self.cells(at: others[0], cluster).compactMap { $0["value"].integer }
             #expect(values == [Int64](1...50))
@@ -76,7 +76,7 @@ import Testing
             cluster.delay(from: 0, to: 1, milliseconds: 4_000)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await cluster.execute(Self.update) }
-                try await cluster.clients.sleep(for: .milliseconds(100))
+                try await cluster.letTimePass(.milliseconds(100))
                 cluster.delay(from: 0, to: 1, milliseconds: 1)
                 try await nodes.alter("'\(successor)': 1", at: 2)
                 try await group.waitForAll()

@@ -14,11 +14,11 @@ import Testing
             for node in 0..<3 { try await cluster.execute("UPDATE k.c SET n = n + 100 WHERE id = 1", at: node, .all) }
             for node in 0..<2 { cluster.delay(from: node, to: 2, milliseconds: 900) }
             async let altered = cluster.execute("ALTER TABLE k.c WITH cdc = true")
-            try await cluster.clients.sleep(for: .milliseconds(500))
+            try await cluster.letTimePass(.milliseconds(500))
             try await cluster.execute("UPDATE k.c SET n = n + 1 WHERE id = 1", at: 2, .one)
             _ = try await altered
             for node in 0..<2 { cluster.delay(from: node, to: 2, milliseconds: 1) }
-            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.waitUntilMembersAgree()
             #expect(Set(try await cluster.execute("SELECT data FROM changes(k.c)").dropLast()) == ["'{\"n\": 301}'"])
         }
     }
@@ -35,7 +35,7 @@ import Testing
             }
             #expect(refusal != nil)
             cluster.nodes[2].machine.disk.faults.failureProbability = 0
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilMembersAgree()
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (2, 1) IF NOT EXISTS")
             #expect(try await cluster.execute("SELECT key FROM changes(k.t)").contains("'{\"id\": 2, \"c\": 1}'"))
         }
@@ -84,13 +84,14 @@ import Testing
                     return []
                 }
                 for round in 0..<10 {
-                    try await nodes.wait(1)
+                    try await nodes.letTimePass(.seconds(1))
                     try await nodes.alter("\(3 - round % 2)")
                 }
                 return try await group.reduce([], +)
             }
             try await nodes.settle()
-            try await nodes.wait(15)
+            // A late replay would repeat a change.
+            try await nodes.letTimePass(.seconds(15))
             let counts = try await Self.counts(cluster)
             #expect(acknowledged.count > 1_000)
             #expect(acknowledged.filter { counts[$0] != 1 } == [])

@@ -39,7 +39,7 @@ import Testing
             try await cluster.execute("SELECT key FROM changes(k.t)")
             cluster.delay(from: 0, to: 3, milliseconds: 1_500)
             async let operations = cluster.execute("SELECT operation FROM changes(k.t)")
-            try await cluster.clients.sleep(for: .milliseconds(100))
+            try await cluster.letTimePass(.milliseconds(100))
             cluster.delay(from: 0, to: 3, milliseconds: 1)
             try await cluster.execute("INSERT INTO k.t (id, v) VALUES (1, 1)", at: 1, .all)
             try await cluster.execute("TRUNCATE k.t", at: 1)
@@ -56,7 +56,7 @@ import Testing
             try await cluster.execute("TRUNCATE k.t")
             clock.hold(held)
             async let operations = cluster.execute("SELECT operation FROM changes(k.t) WHERE position = 'snapshot'")
-            try await cluster.clients.sleep(for: .seconds(4))
+            try await cluster.letTimePass(.seconds(4))
             clock.release(held)
             #expect(try await operations == ["'progress'"])
         }
@@ -67,11 +67,12 @@ import Testing
             let insert = "INSERT INTO k.t (id, c) VALUES (1, 1)"
             cluster.delay(from: 0, to: 2, milliseconds: 500)
             async let truncated = try? cluster.execute("TRUNCATE k.t")
-            try await cluster.clients.sleep(for: .milliseconds(100))
+            try await cluster.letTimePass(.milliseconds(100))
             cluster.nodes[0].kill()
             let refusal = try await AccessFixture.refusal { try await cluster.execute(insert, at: 1) }
             #expect(String(describing: refusal).contains("is being truncated"))
-            try await cluster.clients.sleep(for: .seconds(4))
+            // The replicas stop waiting for the truncation after a timeout.
+            try await cluster.letTimePass(.seconds(4))
             try await cluster.execute(insert, at: 1)
             #expect(await truncated == nil)
         }
@@ -97,7 +98,7 @@ import Testing
                     group.addTask { try await Self.write(text, keys: keys, at: client % 3, cluster) }
                 }
                 for round in 0..<3 {
-                    try await cluster.clients.sleep(for: .milliseconds(60))
+                    try await cluster.letTimePass(.milliseconds(60))
                     try await cluster.execute("TRUNCATE k.t", at: round % 3)
                 }
                 return try await group.reduce([], +)

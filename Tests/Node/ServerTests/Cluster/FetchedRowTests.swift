@@ -19,7 +19,7 @@ import Testing
             _ = try await client.query(
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
             _ = try await client.query(NodeFixture.table + " WITH speculative_retry = '20ms'")
-            try await cluster.clients.sleep(for: .seconds(1))
+            try await cluster.waitUntilMembersAgree()
             let values: [[BoundValue]] = (0..<rowCount).map { [NodeFixture.int($0), NodeFixture.text("v\($0)")] }
             let insert = try await client.prepare(NodeFixture.insert)
             client.send(client.executions(insert, values, options: QueryOptions(consistency: .all)))

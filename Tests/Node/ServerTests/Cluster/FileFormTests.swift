@@ -45,8 +45,11 @@ import Testing
             try await FileFormTests.write(["INSERT INTO k.t (id) VALUES (2)"], cluster)
             #expect(FileFormTests.forms(cluster) == [1])
         }
-        try cluster.world.run(for: .seconds(90))
         try cluster.run { cluster in
+            try await cluster.waitUntil("the formats are upgraded", within: 90) {
+                cluster.nodes[0].running?.parts.metadata.current?.formats == .newest
+            }
+            try await cluster.waitUntilMembersAgree()
             try await FileFormTests.write(["INSERT INTO k.t (id) VALUES (3)"], cluster)
             #expect(FileFormTests.forms(cluster) == [1, 2])
             try await FileFormTests.work("/upgradesstables", cluster)

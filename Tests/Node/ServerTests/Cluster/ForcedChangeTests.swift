@@ -20,13 +20,11 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes.alter("3")
-            try await nodes.wait(2)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.forceBlockedChange()
             try await nodes.settle()
             #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == false)
             try await nodes.restart(2)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == true)
             try await nodes.kill(0, 1)
             #expect(try await nodes.count(at: 2, .one) == all)
@@ -150,10 +148,10 @@ import Testing
 
     @Test func hintsForANodeThatHasLeftReachThePresentOwners() throws {
         try withHintsForANodeThatHasLeft { nodes in
-            try await nodes.wait(1)
+            try await nodes.settle()
             nodes[0].kill()
             try await nodes.restart(0)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(.all) == all)
         }
     }
@@ -165,7 +163,7 @@ import Testing
             try await nodes.kill(0)
             try await nodes.ring(at: 1) { try await $0.recoverVoters(without: [voter]) }
             try await nodes.alter("'b': 1", at: 1)
-            try await nodes.wait(10)
+            try await nodes.letTimePass(.seconds(10))
             try await nodes.restart(0)
             try await nodes.settle(at: 1)
             #expect(try await nodes.count(at: 1, .all) == all)
@@ -176,9 +174,9 @@ import Testing
         try withHintsForANodeThatHasLeft { nodes in
             try await nodes[0].perform { await $0.parts.hints.setEnabled(false) }
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(30)
+            try await nodes.letTimePass(.seconds(30))
             try await nodes[0].perform { await $0.parts.hints.setEnabled(true) }
-            try await nodes.wait(90)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(.all) == all)
         }
     }
@@ -187,14 +185,14 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             try await nodes.fill(.all)
             nodes[2].machine.time.jump(byMicroseconds: -2_000_000)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilClockIsMeasured(of: 2)
             try await nodes.query("TRUNCATE k.t", at: 2)
             #expect(try await nodes.count(.all) == 0)
 
             try await nodes.fill(.all)
             for jump: Int64 in [3_602_000_000, -3_600_000_000] {
                 nodes[2].machine.time.jump(byMicroseconds: jump)
-                try await nodes.wait(30)
+                try await nodes.cluster.waitUntilClockIsMeasured(of: 2)
                 // Whatever takes a timestamp leaves the clock ahead after it is corrected.
                 _ = try await nodes[2].perform { $0.parts.messages.clock.next() }
                 await #expect(throws: (any Error).self) { try await nodes.query("TRUNCATE k.t", at: 2) }
@@ -206,23 +204,12 @@ import Testing
         }
     }
 
-    @Test func aDecommissionDoesNotEndWithoutItsData() throws {
-        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
-            try await nodes.kill(3)
-            let id = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
-            try await nodes.wait(2)
-            await #expect(throws: RingFailure.cannotForceDecommission) {
-                try await nodes.ring { try await $0.force(id) }
-            }
-        }
-    }
-
     @Test func aNodeThatJoinedWithoutDataAfterATruncationLeadsCounters() throws {
         try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "3", settings: ["auto_bootstrap": "false"]) {
             nodes in
             try await nodes.query("CREATE TABLE k.c (id int PRIMARY KEY, n counter)", "TRUNCATE k.c")
             try await nodes[2].start()
-            try await nodes.wait(3)
+            try await nodes.cluster.waitUntilMembersAgree()
             try await nodes.query("UPDATE k.c SET n = n + 1 WHERE id = 1", at: 2, .all)
             #expect(try await nodes.count("k.c", .one) == 1)
         }

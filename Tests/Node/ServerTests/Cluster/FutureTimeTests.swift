@@ -1,6 +1,9 @@
+import Cluster
+import Coordination
 import DataModel
 import Driver
 import Environment
+import NodeCore
 import SimulatedHost
 import Simulation
 import Testing
@@ -15,7 +18,7 @@ import Testing
             for _ in 0..<5 {
                 try await cluster.execute("TRUNCATE k.t", at: 1)
                 try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1) IF NOT EXISTS")
-                try await cluster.clients.sleep(for: .milliseconds(15_130))
+                try await cluster.letTimePass(.milliseconds(15_130))
                 #expect(try await cluster.execute("SELECT c FROM k.t", at: 2, .nodeLocal) == ["1"])
             }
         }
@@ -24,12 +27,14 @@ import Testing
     @Test func oneFromANodeWhoseClockIsAheadDoesNotOutliveATruncation() throws {
         try WriteFixture.started().run { cluster in
             cluster.nodes[0].machine.time.jump(byMicroseconds: 450_000)
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntil("the skew is measured", within: 10) {
+                cluster.nodes[0].running?.parts.coordination.parts.clock.data.skew.correctionMicroseconds != 0
+            }
             cluster.delay(from: 0, to: 2, milliseconds: 400)
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1) IF NOT EXISTS")
             try await cluster.execute("TRUNCATE k.t", at: 1)
             cluster.nodes[0].kill()
-            try await cluster.clients.sleep(for: .seconds(1))
+            try await cluster.letTimePass(.seconds(1))
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 2) IF NOT EXISTS", at: 1)
             #expect(try await cluster.execute("SELECT c FROM k.t", at: 1) == ["2"])
         }
@@ -44,7 +49,8 @@ import Testing
             }
             try await cluster.nodes[2].restart()
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([1])
+            try await cluster.waitUntilMembersAgree()
             for id in 0..<12 {
                 let insert = "INSERT INTO k.t (id, c) VALUES (\(id), 1) IF NOT EXISTS"
                 #expect(try await cluster.execute(insert) == ["true"])
@@ -56,15 +62,17 @@ import Testing
     @Test func aSerialReadOnANodeThatIsAnHourAheadLetsNoRowOutliveATruncation() throws {
         try WriteFixture.started().run { cluster in
             cluster.nodes[0].machine.time.jump(byMicroseconds: 3_600_000_000)
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilClockIsMeasured(of: 0)
             try await cluster.execute("SELECT c FROM k.t WHERE id = 1", .serial)
             cluster.nodes[0].machine.time.jump(byMicroseconds: -3_600_000_000)
             try await cluster.nodes[0].restart()
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([2])
+            try await cluster.waitUntilMembersAgree()
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1) IF NOT EXISTS", at: 1)
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilNoHintsAreLeft()
             try await cluster.execute("TRUNCATE k.t", at: 1)
             #expect(try await cluster.execute("SELECT c FROM k.t WHERE id = 1", at: 2, .serial) == [])
         }
@@ -73,19 +81,21 @@ import Testing
     @Test func hintsOfANodeWhoseClockWasAnHourAheadDoNotOutliveATruncation() throws {
         try WriteFixture.started(settings: ["hinted_handoff_throttle": "16KiB"]).run { cluster in
             cluster.nodes[0].machine.time.jump(byMicroseconds: 3_600_000_000)
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilClockIsMeasured(of: 0)
             try await cluster.execute("SELECT c FROM k.t WHERE id = 1", .serial)
             cluster.nodes[0].machine.time.jump(byMicroseconds: -3_600_000_000)
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([2])
+            try await cluster.waitUntilClockIsMeasured(of: 0)
             let value = String(repeating: "x", count: 4_000)
             for id in 0..<200 { try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 1, '\(value)')") }
             await cluster.nodes[0].stop()
             for node in [0, 2] { try await cluster.nodes[node].restart() }
-            try await cluster.clients.sleep(for: .seconds(3))
+            // The truncation falls within the throttled delivery.
+            try await cluster.letTimePass(.seconds(3))
             #expect(try await cluster.execute("SELECT c FROM k.t", at: 2, .nodeLocal).count < 200)
             try await cluster.execute("TRUNCATE k.t", at: 1)
-            try await cluster.clients.sleep(for: .seconds(120))
+            try await cluster.waitUntilNoHintsAreLeft()
             #expect(try await cluster.execute("SELECT c FROM k.t", .all) == [])
         }
     }

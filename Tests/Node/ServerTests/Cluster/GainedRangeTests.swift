@@ -21,7 +21,7 @@ import Testing
         ) { nodes in
             try await nodes.fill(.all)
             try await nodes[2].start()
-            try await nodes.wait(20)
+            try await nodes.cluster.waitUntilHealed()
             try await nodes.kill(0)
             #expect(try await nodes.count(at: 2, .one) == all)
         }
@@ -36,7 +36,7 @@ import Testing
                 LoopWork("join", on: host.loops[0], of: host) { try await nodes[index].start() }
             }
             for start in starts { try await start.value() }
-            try await nodes.wait(90)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == all)
         }
     }
@@ -47,8 +47,7 @@ import Testing
             let dead = try nodes.id(3)
             try await nodes.kill(3)
             try await nodes.ring { try await $0.assassinate(dead) }
-            try await nodes.wait(30)
-            for index in 0..<3 { #expect(nodes[index].running?.parts.engine.health.incompleteTables == []) }
+            try await nodes.cluster.waitUntilHealed()
             try await nodes.kill(0, 1)
             #expect(try await nodes.count(at: 2, .one) == all)
         }
@@ -77,7 +76,7 @@ import Testing
             for id in 100..<130 {
                 try await nodes.query("INSERT INTO k.large (id, v) VALUES (\(id), '') USING TIMESTAMP 1", at: 0, .all)
             }
-            try await nodes.wait(200)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count("k.large", .all) == 70)
         }
     }
@@ -86,7 +85,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "a", "a"], running: 3, replication: "3", settings: slowJoins) { nodes in
             try await nodes.fillLarge()
             try await nodes[3].start()
-            try await nodes.wait(1)
+            try await nodes.waitUntilStreaming("Self-healing", to: 3)
             for index in 0..<3 { nodes[index].kill() }
             let start = nodes.cluster.world.nowNanoseconds
             await nodes[3].stop()
@@ -117,11 +116,10 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes[3].start()
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             #expect(nodes[3].running?.parts.engine.health.incompleteTables.contains("k.t") == true)
             try await nodes.restart(2)
-            try await nodes.wait(30)
-            #expect(nodes[3].running?.parts.engine.health.incompleteTables == [])
+            try await nodes.cluster.waitUntilHealed()
         }
     }
 
@@ -142,14 +140,14 @@ import Testing
                 }
             }
             try await nodes.settle()
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             // Its token is negative, and node 1 retains that whole shard.
             try await nodes.query("DELETE FROM k.t WHERE id = 1", at: 0, .all)
             let dead = try nodes.id(2)
             try await nodes.kill(2)
             if isLost { try await nodes.loseFiles(of: 0) }
             try await nodes.ring { try await $0.assassinate(dead) }
-            try await nodes.wait(60)
+            if isLost { try await nodes.letTimePass(.seconds(60)) } else { try await nodes.cluster.waitUntilHealed() }
             #expect(try nodes.isIncomplete(3) == isLost)
             let count = try? await nodes.count("k.t WHERE id = 1", .all)
             #expect(count == (isLost ? nil : 0))

@@ -31,7 +31,8 @@ import Testing
             let files = nodes[2].machine.disk.files().filter { $0.hasSuffix(".sst") }
             try await nodes.fillLarge()
             for index in 0..<3 { try watermarks(nodes, index).note(table, .minimum ... .maximum, repairedAtSeconds: 7) }
-            try await nodes.wait(10)
+            // Watermarks are saved periodically.
+            try await nodes.letTimePass(.seconds(10))
             try await nodes.kill(2)
             for path in files { nodes[2].machine.disk.deleteFile(path) }
             let change = try await nodes.ring { try await $0.remove(dead) }
@@ -39,7 +40,7 @@ import Testing
             #expect(try nodes.isIncomplete(2))
             try await nodes.ring { try await $0.abort(change) }
             try await nodes.settle()
-            try await nodes.wait(60)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(at: 2, .nodeLocal) == OperatedCluster.rowCount)
             for index in 0..<3 {
                 #expect(try watermarks(nodes, index).watermark(table: table, tokens: Token(1)...Token(1)) == 7)
@@ -61,7 +62,7 @@ import Testing
             try await nodes.kill(1)
             _ = try await flushed("UPDATE k.t SET v = 1 WHERE id = 1")
             let deletion = try await flushed("DELETE v FROM k.t WHERE id = 1")
-            try await nodes.wait(5)
+            try await nodes.letTimePass(.seconds(5))
             let repaired = nodes[0].machine.host.time.wallSeconds
             let update = try await flushed("UPDATE k.t SET v = 2 WHERE id = 1")
             let healthy = disk.files()
@@ -72,7 +73,7 @@ import Testing
             await nodes[0].stop()
             for path in merged { disk.deleteFile(path) }
             try await nodes.restart(0)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == 0)
         }
     }
@@ -82,13 +83,13 @@ import Testing
             let table = try table(nodes)
             try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([1])
             try await nodes.fill(.one)
             try await nodes.restart(1)
             let seconds: Int64 = nodes[1].machine.host.time.wallSeconds - (isRepaired ? 0 : 60)
             try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .nodeLocal) == OperatedCluster.rowCount)
             #expect(nodes[1].running?.parts.repair.missed.contains(table, .minimum ... .maximum) == isRepaired)
         }
@@ -99,7 +100,8 @@ import Testing
             let table = try table(nodes)
             try watermarks(nodes, 0).setProvisional([table: .all], mayHaveReturned: false)
             try watermarks(nodes, 0).noteImport(table)
-            try await nodes.wait(10)
+            // Watermarks are saved periodically.
+            try await nodes.letTimePass(.seconds(10))
             try await nodes.kill(0)
             try await nodes.restart(0)
             #expect(try watermarks(nodes, 0).unrepairedImports(of: table).contains(Token(1)))
@@ -112,7 +114,7 @@ import Testing
             try await nodes.fill(.all)
             try await nodes[0].perform { try await $0.parts.engine.snapshot(named: "s", tables: [table]) }
             let time = nodes[0].machine.host.time
-            try await nodes.cluster.clients.sleep(for: .microseconds(1_001_000 - time.wallMicroseconds % 1_000_000))
+            try await nodes.letTimePass(.microseconds(1_001_000 - time.wallMicroseconds % 1_000_000))
             let start: Int64 = time.wallSeconds
             let query = [("directory", "/data/snapshots/s")] + (isLinked ? [("keyspace", "k"), ("table", "t")] : [])
             try await nodes[0].command(.work, "/import", query, from: nodes.cluster.clients)

@@ -45,7 +45,7 @@ import Testing
             await nodes[0].stop()
             for path in tombstones { disk.deleteFile(path) }
             try await nodes.restart(0)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == (isImported ? OperatedCluster.rowCount : 0))
         }
     }

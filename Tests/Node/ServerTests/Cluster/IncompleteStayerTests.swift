@@ -17,14 +17,17 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes.loseFiles(of: 0)
-            try await nodes.wait(10)
+            let parts = try #require(nodes[0].running).parts
+            try await nodes.cluster.waitUntil("self-healing is blocked", within: 30) {
+                parts.engine.health.setAside.contains { $0.name == "k.t" && parts.healer.waitReason(of: $0) != nil }
+            }
             try await body(nodes)
         }
     }
 
     /// Only the node that drives a change knows what it waits for.
     private func expectWaitForHealing(_ nodes: OperatedCluster) async throws {
-        try await nodes.wait(30)
+        try await nodes.letTimePass(.seconds(30))
         var words: [String] = []
         for index in 0..<2 { words += try await nodes.ring(at: index) { await $0.reports.map(\.waitReason) } }
         #expect(words.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(words)")

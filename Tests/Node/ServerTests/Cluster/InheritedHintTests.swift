@@ -39,7 +39,7 @@ import Testing
             if wipe == .truncate { try await nodes.query("TRUNCATE k.t", at: 2) }
             if wipe == .recreate { try await recreate(nodes, at: 2) }
             try await nodes[1].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == (wipe == .nothing ? all : 0))
         }
     }
@@ -54,7 +54,7 @@ import Testing
             try await nodes.alter("'c': 1")
             try await nodes.settle()
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == all)
         }
     }
@@ -70,11 +70,11 @@ import Testing
                 (try? await nodes.query("INSERT INTO k.t (id, v) VALUES (\(count), 1)", at: 0, .any)) != nil
             {
                 count += 1
-                try await nodes.cluster.clients.sleep(for: .milliseconds(100))
+                try await nodes.letTimePass(.milliseconds(100))
             }
             #expect(try await hasLeft)
             try await nodes.restart(2)
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) >= max(1, count))
         }
     }
@@ -84,13 +84,12 @@ import Testing
             let (successor, dead) = (try nodes.id(3), try nodes.id(2))
             try await nodes.kill(2)
             try await nodes.fill(.any)
-            try await nodes.wait(11)
+            try await nodes[0].perform { await $0.parts.hints.flush() }
             delay(from: 0, to: 3, .seconds(1), nodes)
             try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
             try await nodes.ring(at: 4) { try await $0.assassinate(dead) }
             delay(from: 0, to: 3, .milliseconds(1), nodes)
-            try await nodes.wait(40)
-            #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.isEmpty)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 3, .all) == all)
         }
     }
@@ -103,10 +102,10 @@ import Testing
             let disk = nodes[0].machine.disk
             (disk.faults.failingPathPart, disk.faults.failureProbability) = (".hints", 1)
             try await nodes.restart(0, 1)
-            try await nodes.wait(15)
+            try await nodes.letTimePass(.seconds(15))
             #expect(try await nodes.count(at: 1, .all) == 0)
             disk.faults = DiskFaults()
-            try await nodes.wait(25)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .all) == all)
         }
     }
@@ -122,10 +121,10 @@ import Testing
             try await nodes.restart(0, 1)
             #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.map(\.fileCount) == [1])
             async let hasLeft = nodes[0].perform { try await $0.decommission(isForced: true) }
-            try await nodes.wait(15)
+            try await nodes.letTimePass(.seconds(15))
             if recovers { disk.faults = DiskFaults() }
             #expect(try await hasLeft)
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .all) == (recovers ? all : 0))
         }
     }

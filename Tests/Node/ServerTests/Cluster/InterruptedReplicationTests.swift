@@ -30,6 +30,7 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(0)
             try await nodes.loseFiles(of: 1)
+            try await nodes.letTimePass(.seconds(3))
             try await nodes.restart(0)
             try await expectAllRows(nodes)
         }
@@ -46,8 +47,9 @@ import Testing
                 try await node.parts.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
             }
             try await nodes.throttle(to: 0)
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             try await nodes.kill(0)
+            try await nodes.letTimePass(.seconds(15))
             #expect(nodes[1].running?.parts.metadata.current?.changes.map(\.handedOver.isEmpty) == [true])
             try await nodes.restart(0, 1)
             try await expectAllRows(nodes)
@@ -119,7 +121,7 @@ import Testing
             try await nodes.settle()
             try await nodes.letCleanupRun()
             if isOldReplicaLost { try await nodes.replace(1, by: 3) } else { try await nodes.restart(1) }
-            try await nodes.wait(3)
+            try await nodes.letTimePass(.seconds(3))
             try await nodes.ring(at: isOldReplicaLost ? 3 : 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             try await expectAllRows(nodes)
         }
@@ -169,7 +171,7 @@ import Testing
             try await nodes.kill(2)
             try await nodes.loseFiles(of: 1)
             try await nodes.ring { try await $0.assassinate(dead) }
-            try await nodes.wait(60)
+            try await nodes.letTimePass(.seconds(60))
             #expect(try nodes.isIncomplete(3))
             await #expect(throws: (any Error).self) { try await nodes.count(.all) }
         }

@@ -84,7 +84,7 @@ import Testing
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
             _ = try await first.query("CREATE TABLE k.t (id int PRIMARY KEY, v text)")
             try await cluster.nodes[1].restart()
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilMembersAgree()
             let other = try await cluster.clients.connect(to: cluster.nodes[1])
             _ = try await other.query("SELECT * FROM k.t WHERE id = 1")
             #expect(try await JoinTests.peers(cluster, at: 1) == 2)

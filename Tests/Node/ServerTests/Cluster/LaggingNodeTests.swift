@@ -23,7 +23,7 @@ import Testing
                 LoopWork("statement", on: host.loops[0], of: host) {
                     try await cluster.execute(text(key), at: node, level)
                 })
-            try await cluster.clients.sleep(for: .milliseconds(1))
+            try await cluster.letTimePass(.milliseconds(1))
         }
         return works
     }
@@ -46,10 +46,10 @@ import Testing
         nodes[1].machine.suspend()
         try await nodes.query("DROP TABLE k.u", "CREATE TABLE k.u (id int PRIMARY KEY, \(columns)) WITH ID = \(ids[0])")
         let works = try await start(in: cluster, .all, text)
-        try await cluster.clients.sleep(for: .milliseconds(100))
+        try await cluster.letTimePass(.milliseconds(100))
         nodes[1].machine.resume()
         let found = await results(works)
-        try await nodes.wait(5)
+        try await nodes.cluster.waitUntilMembersAgree()
         return found
     }
 
@@ -120,7 +120,7 @@ import Testing
                 "INSERT INTO k.t (id, v) VALUES (\($0), 1) IF NOT EXISTS"
             }
             // The proposals have been accepted, and the answers are on their way.
-            try await nodes.cluster.clients.sleep(for: .milliseconds(150))
+            try await nodes.letTimePass(.milliseconds(150))
             nodes[2].machine.suspend()
             try await nodes.alter("'west': 1")
             try await nodes.settle()

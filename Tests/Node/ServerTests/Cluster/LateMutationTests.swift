@@ -39,16 +39,17 @@ import Testing
         let before = disk.files()
         try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
         let files = disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
-        try await nodes.wait(5)
+        try await nodes.letTimePass(.seconds(5))
         try await nodes[0].command(.work, "/repair", [("keyspace", "k")], from: nodes.cluster.clients)
         try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
-        try await nodes.wait(2)
+        try await nodes.letTimePass(.seconds(2))
         return files
     }
 
     private func purgeAndLose(_ files: [String], _ nodes: OperatedCluster) async throws {
         let table = try table(nodes)
-        try await nodes.wait(110)
+        // The grace period expires.
+        try await nodes.letTimePass(.seconds(110))
         try await nodes[0].perform {
             try await $0.parts.engine.flush(tables: [table])
             try await $0.parts.engine.compact(table: table)
@@ -58,7 +59,7 @@ import Testing
         await nodes[1].stop()
         for path in files { nodes[1].machine.disk.deleteFile(path) }
         try await nodes.restart(1)
-        try await nodes.wait(30)
+        try await nodes.cluster.waitUntilHealed()
     }
 
     /// Without the repair, only the hints bring what is not deleted.
@@ -70,7 +71,7 @@ import Testing
                     + Self.options)
             try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([1])
             for id in 0..<9 {
                 let inserts = [2, 1].map {
                     "INSERT INTO k.t (id, c, v, s, m) VALUES (\(id), \($0), 1, 1, {1: 1, 2: 2});"
@@ -87,7 +88,7 @@ import Testing
                 "DELETE FROM k.t USING TIMESTAMP 1 WHERE id = 8", at: 0, .all)
             let files = isRepaired ? try await repair(nodes) : []
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             let expected = try await rows(nodes, at: 0)
             if isRepaired { try await purgeAndLose(files, nodes) }
             #expect(try await nodes.count(at: 1, .nodeLocal) == 13)
@@ -101,13 +102,13 @@ import Testing
                 "DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, n counter) WITH " + Self.options)
             try await nodes[0].perform { await $0.parts.delivery.pause() }
             await nodes[1].stop()
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([1])
             try await nodes.query("UPDATE k.t SET n = n + 1 WHERE id = 1")
             try await nodes.restart(1)
             try await nodes.query("UPDATE k.t SET n = n + 2 WHERE id = 1", at: 1, .all)
             #expect(try await rows(nodes, at: 1) != rows(nodes, at: 0))
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await rows(nodes, at: 1) == rows(nodes, at: 0))
         }
     }

@@ -70,7 +70,7 @@ import Testing
     @Test(arguments: [false, true]) func aReplicaThatMayHavePurgedLaterTombstonesRefusesTheRows(isVoided: Bool) throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1, 'b': 1") { nodes in
             let (table, request) = try await prepare(nodes)
-            try await nodes.wait(10)
+            try await nodes.letTimePass(.seconds(10))
             let repairedAt = nodes.cluster.clients.host.time.wallSeconds - 3
             try await nodes[0].perform {
                 $0.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: repairedAt)

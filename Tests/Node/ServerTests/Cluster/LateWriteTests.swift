@@ -16,16 +16,25 @@ import Testing
     /// Leaves a hint for node 2 on node 1, which is stopped with it; node 2 is up again afterwards.
     private static func holdHint(_ cluster: SimulatedCluster) async throws {
         await cluster.nodes[2].stop()
-        try await cluster.clients.sleep(for: .seconds(3))
+        try await cluster.waitUntilSeenDown([2])
         try await cluster.execute(insert, at: 1)
         await cluster.nodes[1].stop()
         try await cluster.nodes[2].restart()
-        try await cluster.clients.sleep(for: .seconds(10))
+        // The hint grows older than a short grace period.
+        try await cluster.letTimePass(.seconds(10))
     }
 
     private static func releaseHint(_ cluster: SimulatedCluster) async throws {
         try await cluster.nodes[1].restart()
-        try await cluster.clients.sleep(for: .seconds(90))
+        try await cluster.waitUntilMembersAgree()
+        try await cluster.waitUntilNoHintsAreLeft()
+    }
+
+    /// Lets requests arrive or time out, and waits for the hints and logged batches that they leave.
+    private static func deliverLateWrites(_ cluster: SimulatedCluster) async throws {
+        try await cluster.letTimePass(.seconds(5))
+        try await cluster.waitUntilNoBatchesAreLeft()
+        try await cluster.waitUntilNoHintsAreLeft()
     }
 
     @Test(arguments: [[], [1], [1, 864_000]]) func aHintDoesNotOutliveAnyGracePeriodOfItsTable(graces: [Int]) throws {
@@ -44,7 +53,7 @@ import Testing
             await cluster.nodes[2].stop()
             try await cluster.execute("ALTER TABLE k.t WITH gc_grace_seconds = 864000")
             try await cluster.execute(Self.insert)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.letTimePass(.seconds(20))
             try await cluster.nodes[2].restart()
             try await cluster.waitUntil("the hint is delivered", within: 60) {
                 (try? await cluster.execute(Self.select, at: 2, .nodeLocal)) == ["1"]
@@ -62,12 +71,12 @@ import Testing
             slow.latency = SimulatedLatency(minimum: .milliseconds(400), maximum: .milliseconds(400))
             cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[1].machine, slow)
             async let truncated: [String] = cluster.execute("TRUNCATE k.c")
-            try await cluster.clients.sleep(for: .milliseconds(100))
+            try await cluster.letTimePass(.milliseconds(100))
             _ = try await AccessFixture.refusal {
                 try await cluster.execute("UPDATE k.c SET n = n + 1 WHERE id = 1", at: 1)
             }
             _ = try await truncated
-            try await cluster.clients.sleep(for: .seconds(90))
+            try await Self.deliverLateWrites(cluster)
             #expect(try await cluster.execute("SELECT n FROM k.c", .all).allSatisfy { $0 == "1" })
         }
     }
@@ -82,7 +91,7 @@ import Testing
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
             try await cluster.execute("TRUNCATE k.t", at: 1)
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await Self.deliverLateWrites(cluster)
             #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
         }
     }
@@ -96,16 +105,16 @@ import Testing
                 try await cluster.execute(
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
-            try await cluster.clients.sleep(for: .milliseconds(1_800))
+            try await cluster.letTimePass(.milliseconds(1_800))
             async let truncated: [String] = cluster.execute("TRUNCATE k.t")
-            try await cluster.clients.sleep(for: .milliseconds(400))
+            try await cluster.letTimePass(.milliseconds(400))
             // The last node hears of the truncation from a replica that refuses this write.
             try await cluster.execute("DELETE FROM k.t WHERE id = 3", at: 2, .one)
-            try await cluster.clients.sleep(for: .milliseconds(100))
+            try await cluster.letTimePass(.milliseconds(100))
             _ = try await AdminClient("127.0.0.1", port: 7_199, host: cluster.nodes[2].machine.host)
                 .operate("/replaybatchlog", []) { _ in }
             _ = try await truncated
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await Self.deliverLateWrites(cluster)
             #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
         }
     }
@@ -123,10 +132,10 @@ import Testing
                     for node in 0..<3 {
                         group.addTask { for _ in 0..<30 { _ = try? await cluster.execute(update, at: node) } }
                     }
-                    try? await cluster.clients.sleep(for: .milliseconds(10))
+                    try? await cluster.letTimePass(.milliseconds(10))
                     await #expect(throws: Never.self) { try await cluster.execute("TRUNCATE k.u", at: round) }
                 }
-                try await cluster.clients.sleep(for: .seconds(90))
+                try await Self.deliverLateWrites(cluster)
                 let values: [String] = try await cluster.execute("SELECT v FROM k.u", .all)
                 #expect(column == "v int" ? values.isEmpty : values.allSatisfy { $0.count < 3 })
             }
@@ -161,10 +170,11 @@ import Testing
 
     private static func decideWithoutLastNode(_ cluster: SimulatedCluster) async throws {
         await cluster.nodes[2].stop()
-        try await cluster.clients.sleep(for: .seconds(3))
+        try await cluster.waitUntilSeenDown([2])
         try await cluster.execute(insert + " IF NOT EXISTS")
         try await cluster.nodes[2].restart()
-        try await cluster.clients.sleep(for: .seconds(10))
+        // The decision grows older than a short grace period.
+        try await cluster.letTimePass(.seconds(10))
     }
 
     @Test(arguments: [2, 3_600]) func aReplicaGetsTheRowsOfAMissedPaxosDecisionWhateverTheGracePeriod(grace: Int) throws
@@ -175,7 +185,7 @@ import Testing
         try cluster.run { cluster in
             try await Self.decideWithoutLastNode(cluster)
             await cluster.nodes[1].stop()
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilSeenDown([1])
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 2) IF NOT EXISTS")
             #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["1", "2"])
             #expect(try await cluster.execute(Self.select + " WHERE id = 1", .serial) == ["1", "2"])
@@ -184,9 +194,9 @@ import Testing
 
     @Test(arguments: [false, true]) func aLostHintFileIsNoticedAndItsRowsAreRepaired(isRemoved: Bool) throws {
         try WriteFixture.started(settings: ["continuous_repair": "true"]).run { cluster in
-            try await cluster.clients.sleep(for: .seconds(600))
+            try await cluster.letTimePass(.seconds(600))
             await cluster.nodes[2].stop()
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilSeenDown([2])
             try await cluster.execute(Self.insert, at: 1)
             await cluster.nodes[1].stop()
             let disk: SimulatedDisk = cluster.nodes[1].machine.disk

@@ -50,7 +50,8 @@ import Testing
             try await interruptBatches(12, nodes)
             try await nodes[0].perform { $0.parts.coordination.batchLog.setThrottle(bytesPerSecond: bytesPerSecond) }
             try await nodes.restart(2)
-            try await nodes.wait(12)
+            // The decommission begins after the first replay has.
+            try await nodes.letTimePass(.seconds(12))
             #expect(try await nodes[0].perform { try await $0.decommission(isForced: true) })
             try await nodes.kill(0)
             #expect(try await nodes.count("j.t", at: 2, .all) == 12)

@@ -18,7 +18,8 @@ import Testing
             let disk = nodes[0].machine.disk
             for path in disk.files() where path.hasSuffix(".hints") { disk.deleteFile(path) }
             try await nodes.restart(0, 2)
-            try await nodes.wait(15)
+            // This is too short to repair the system tables first.
+            try await nodes.letTimePass(.seconds(15))
             try await nodes.kill(0, 1)
             #expect(try await nodes.count("z.t", at: 2, .one) == 10)
         }

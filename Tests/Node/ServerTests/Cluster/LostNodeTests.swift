@@ -87,10 +87,11 @@ import Testing
     @Test func aDecommissionIsNotForcedPastANodeThatIsDown() throws {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
             try await nodes.kill(3)
-            _ = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
-            try await nodes.wait(2)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            #expect(report.waitReason.contains("abortdecommission"))
+            let id = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
+            let report = try await nodes.blockedChange(advising: "abortdecommission")
+            await #expect(throws: RingFailure.cannotForceDecommission) {
+                try await nodes.ring { try await $0.force(id) }
+            }
             await #expect(throws: RingFailure.cannotForceDecommission) {
                 try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
             }
@@ -160,9 +161,7 @@ import Testing
             let first = LoopWork("replace", on: nodes.cluster.clients.host.loops[0], of: nodes.cluster.clients.host) {
                 try await nodes.replace(4, by: 6)
             }
-            try await nodes.wait(45)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            #expect(report.waitReason.contains("forceringchange"))
+            _ = try await nodes.blockedChange(advising: "forceringchange")
             try await nodes.replace(5, by: 7)
             try await first.value()
             try await nodes.kill(3)

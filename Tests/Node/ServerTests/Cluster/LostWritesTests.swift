@@ -25,8 +25,7 @@ import Testing
                 _ = try await connection.query(text)
             }
             connection.close()
-            // All are seen to be up, and links are there.
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilMembersAgree()
         }
         return cluster
     }
@@ -57,13 +56,14 @@ import Testing
                     _ = try await connection.query(LostWritesTests.batch(0..<40, "x"))
                 }
             }()
-            try await cluster.clients.sleep(for: .milliseconds(500))
+            try await cluster.letTimePass(.milliseconds(500))
             cluster.nodes[0].crash()
             await outcome
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.waitUntilNoBatchesAreLeft()
             try await cluster.nodes[0].restart()
             cluster.world.network.healAll()
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilNoHintsAreLeft()
             #expect(try await LostWritesTests.ids(cluster, at: 1, .one).count == 60)
         }
     }
@@ -82,12 +82,14 @@ import Testing
                 }
                 return done
             }()
-            try await cluster.clients.sleep(for: .microseconds(5_000 + Int64(seed) * 777))
+            try await cluster.letTimePass(.microseconds(5_000 + Int64(seed) * 777))
             cluster.nodes[0].crash()
             let done: Set<Int> = await acknowledged
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilNoBatchesAreLeft()
             try await cluster.nodes[0].restart()
-            try await cluster.clients.sleep(for: .seconds(60))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilNoBatchesAreLeft()
+            try await cluster.waitUntilNoHintsAreLeft()
             var counts: [Int: Int] = [:]
             for id in try await LostWritesTests.ids(cluster, at: 1, .one) {
                 counts[(Int(id) ?? 0) / 10, default: 0] += 1
@@ -102,7 +104,7 @@ import Testing
             seed: 2, racks: ["r1", "r2", "r3"], replicas: 3, settings: ["hinted_handoff_throttle": "1KiB"])
         try cluster.run { cluster in
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([2])
             let connection = try await cluster.clients.connect(to: cluster.node)
             let options = QueryOptions(consistency: .quorum)
             let value = String(repeating: "x", count: 40_000)
@@ -112,10 +114,11 @@ import Testing
             await #expect(throws: (any Error).self) { _ = try await connection.query("TRUNCATE k.t") }
             #expect(try await LostWritesTests.ids(cluster, at: 1, .quorum).count == 30)
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(5))
+            // The truncation falls within the throttled delivery.
+            try await cluster.letTimePass(.seconds(5))
             _ = try await connection.query("TRUNCATE k.t")
             _ = try await connection.query("INSERT INTO k.t (id, v) VALUES (77, 'after')", options: options)
-            try await cluster.clients.sleep(for: .seconds(1_800))
+            try await cluster.waitUntilNoHintsAreLeft(within: 1_800)
             for node in 0..<3 {
                 let ids: [String] = try await LostWritesTests.ids(cluster, at: node, .nodeLocal)
                 #expect(ids == ["77"], "node \(node)")
@@ -138,10 +141,11 @@ import Testing
             }
             try await count([0, 1, 2])
             cluster.nodes[1].crash()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([1])
             try await count([0, 2])
             try await cluster.nodes[1].restart()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilNoHintsAreLeft()
             try await count([1])
             for node in 0..<3 {
                 let connection = try await cluster.clients.connect(to: cluster.nodes[node])

@@ -158,6 +158,34 @@ struct OperatedCluster: Sendable {
         try await cluster.waitUntilRingIsStable(at: index, sourceLocation: sourceLocation)
     }
 
+    /// Waits until node 0 reports that a change cannot proceed and names `command` as a way out.
+    func blockedChange(advising command: String, sourceLocation: SourceLocation = #_sourceLocation) async throws
+        -> RingOperations.Report
+    {
+        var report: RingOperations.Report?
+        try await cluster.waitUntil("a change advises \(command)", within: 60, sourceLocation: sourceLocation) {
+            report = try await ring { await $0.reports.first }
+            return report?.waitReason.contains(command) == true
+        }
+        return try #require(report)
+    }
+
+    /// Waits until a change is blocked by nodes that are down, and lets it proceed without them.
+    func forceBlockedChange(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        let report = try await blockedChange(advising: "forceringchange", sourceLocation: sourceLocation)
+        _ = try await ring { try await $0.goOnWithoutMissingReplicas(report) }
+    }
+
+    /// Waits until a node has received some, but not all, of a stream with this title.
+    func waitUntilStreaming(_ title: String, to index: Int, sourceLocation: SourceLocation = #_sourceLocation)
+        async throws
+    {
+        let receiver = try #require(self[index].running, sourceLocation: sourceLocation).parts.streams.receiver
+        try await cluster.waitUntil("\(title) is streaming", within: 30, sourceLocation: sourceLocation) {
+            receiver.progress().contains { $0.title == title && $0.byteCount > 0 && !$0.isDone }
+        }
+    }
+
     /// Lets the automatic cleanup run on all nodes that are up.
     func letCleanupRun(sourceLocation: SourceLocation = #_sourceLocation) async throws {
         for node in cluster.nodes where node.isUp { try await node.perform { try await $0.parts.engine.flush() } }

@@ -20,14 +20,14 @@ import Testing
         let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
             try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
         }
-        try await nodes.wait(2)
+        try await nodes.waitUntilStreaming("Rebuild", to: 1)
         return rebuild
     }
 
     private func deleteRows(_ nodes: OperatedCluster) async throws {
         try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
         for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
-        try await nodes.wait(2)
+        try await nodes.letTimePass(.seconds(2))
     }
 
     private func compact(_ nodes: OperatedCluster) async throws {

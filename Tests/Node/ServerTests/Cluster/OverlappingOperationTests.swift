@@ -43,7 +43,7 @@ import Testing
             try await nodes.alter("'c': 1")
             try await nodes.settle()
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(40)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == all)
         }
     }
@@ -60,7 +60,7 @@ import Testing
             for index in 0..<3 { try await nodes[index].command(.post, "/hints/disable", from: nodes.cluster.clients) }
             #expect(try await nodes[3].perform { try await $0.decommission() })
             try await nodes.restart(4)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 4, .all) == all)
         }
     }
@@ -95,7 +95,9 @@ import Testing
             let starts = [5, 6].map { index in
                 LoopWork<Void, any Error>("start", on: host.loops[0], of: host) { try await nodes[index].start() }
             }
-            try await nodes.wait(120)
+            try await nodes.cluster.waitUntil("one of the nodes fails to start", within: 120) {
+                [5, 6].contains { !nodes[$0].isChanging && !nodes[$0].isUp }
+            }
             var refusals: [String] = []
             for (index, start) in zip([5, 6], starts) where !nodes[index].isChanging {
                 do { try await start.value() } catch { refusals.append("\(error)") }

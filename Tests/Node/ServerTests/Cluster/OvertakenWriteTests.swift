@@ -47,18 +47,19 @@ import Testing
             let (network, disk) = (nodes.cluster.world.network, nodes[0].machine.disk)
             try await recreate("id int PRIMARY KEY, v int", nodes)
             network.split([nodes[0].machine], from: [nodes[1].machine, nodes[2].machine])
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([0], by: [1, 2])
+            try await nodes.cluster.waitUntilSeenDown([1, 2], by: [0])
             try await recreate("id uuid PRIMARY KEY, v uuid", nodes)
-            try await nodes.wait(seconds)
+            try await nodes.letTimePass(.seconds(seconds))
             // The slow disk keeps a transaction in progress while the node reconnects.
             disk.faults.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
             async let first: Void = transact(0..<2, nodes)
-            try await nodes.cluster.clients.sleep(for: .milliseconds(300))
+            try await nodes.letTimePass(.milliseconds(300))
             async let second: Void = transact(2..<4, nodes)
             network.healAll()
             _ = try await (first, second)
             disk.faults = DiskFaults()
-            try await nodes.wait(15)
+            try await nodes.letTimePass(.seconds(15))
             #expect(try await nodes.count(at: 1, .all) == 0)
         }
     }
@@ -69,16 +70,17 @@ import Testing
             let (network, disk) = (nodes.cluster.world.network, nodes[0].machine.disk)
             try await recreate("id int PRIMARY KEY, v int", nodes)
             network.split([nodes[0].machine], from: [nodes[1].machine, nodes[2].machine])
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([0], by: [1, 2])
+            try await nodes.cluster.waitUntilSeenDown([1, 2], by: [0])
             try await recreate("id int PRIMARY KEY, v int", nodes)
-            try await nodes.wait(seconds)
+            try await nodes.letTimePass(.seconds(seconds))
             // The returning node promises before the third one does, while it records the new table.
             disk.faults.latency = SimulatedLatency(minimum: .milliseconds(40), maximum: .milliseconds(40))
             network.healAll()
             delay(from: 2, to: 1, .milliseconds(700), nodes)
             let acknowledged = try await insertConcurrently(0..<100, nodes)
             disk.faults = DiskFaults()
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilMembersAgree()
             let stored = try await nodes.count(at: 1, .all)
             #expect(acknowledged == 100)
             #expect(stored == 100)
@@ -88,7 +90,7 @@ import Testing
     /// Starts a transaction every 100 ms, and returns how many were acknowledged.
     private func insertConcurrently(_ ids: Range<Int>, _ nodes: OperatedCluster) async throws -> Int {
         guard let id = ids.first else { return 0 }
-        try await nodes.cluster.clients.sleep(for: .milliseconds(100))
+        try await nodes.letTimePass(.milliseconds(100))
         async let later = insertConcurrently(ids.dropFirst(), nodes)
         let text = "INSERT INTO k.t (id, v) VALUES (\(id), 1) IF NOT EXISTS USING TIMEOUT 30s"
         let isAcknowledged = (try? await nodes.query(text, at: 1, .quorum)) != nil
@@ -114,14 +116,13 @@ import Testing
             nodes[0].machine.time.jump(byMicroseconds: skewSeconds * 1_000_000)
             network.split([nodes[0].machine], from: [nodes[1].machine])
             delay(from: 0, to: 2, .milliseconds(500), nodes)
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([1], by: [0])
             try await nodes[0].perform { await $0.parts.delivery.pause() }
             try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) USING TIMESTAMP 5", at: 0, .any)
-            try await nodes.cluster.clients.sleep(for: .milliseconds(50))
+            try await nodes.letTimePass(.milliseconds(50))
             if truncates { try await nodes.query("TRUNCATE k.t", at: 2) }
-            try await nodes.wait(30)
-            #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.isEmpty)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .all) == (truncates ? 0 : 1))
         }
     }
@@ -149,7 +150,7 @@ import Testing
             network.healAll()
             try await nodes.restart(0)
             try await nodes[0].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(80)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .all) == 0)
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) IF NOT EXISTS")
             #expect(try await nodes.count(at: 1, .all) == 1)

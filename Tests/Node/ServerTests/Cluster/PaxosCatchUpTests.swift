@@ -20,7 +20,8 @@ import Testing
                 "BEGIN BATCH INSERT INTO k.t (id, c) VALUES (1, 0) IF NOT EXISTS; \(updates) APPLY BATCH")
             try await cluster.nodes[2].restart()
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([1])
+            try await cluster.waitUntilMembersAgree()
             cluster.delay(from: 2, to: 0, milliseconds: 100)
             let start = cluster.world.nowNanoseconds
             #expect(try await cluster.execute("SELECT c FROM k.t WHERE id = 1 AND c = 0", .serial) == ["0"])

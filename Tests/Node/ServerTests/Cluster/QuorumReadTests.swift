@@ -18,7 +18,7 @@ import Testing
             _ = try await client.query(
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
             for table in [NodeFixture.table, NodeFixture.rows] { _ = try await client.query(table) }
-            try await cluster.clients.sleep(for: .seconds(1))
+            try await cluster.waitUntilMembersAgree()
             try await body(cluster, client)
         }
     }

@@ -29,7 +29,7 @@ import Testing
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
                 try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             }
-            try await nodes.wait(2)
+            try await nodes.waitUntilStreaming("Rebuild", to: 1)
             try await body(nodes, rebuild)
         }
     }
@@ -58,11 +58,11 @@ import Testing
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
                 try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             }
-            try await nodes.wait(2)
+            try await nodes.waitUntilStreaming("Rebuild", to: 1)
             try await nodes.alter("'east': 1")
             try await nodes.settle()
             for id in 0..<40 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)") }
-            try await nodes.wait(2)
+            try await nodes.letTimePass(.seconds(2))
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "large")).id
             try await nodes[0].perform {
                 try await $0.parts.engine.flush()

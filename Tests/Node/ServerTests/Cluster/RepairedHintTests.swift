@@ -26,7 +26,7 @@ import Testing
             #expect(try await nodes.count("k.r", .quorum) == 1)
             try await nodes.settle()
             try await nodes[1].perform { await $0.parts.delivery.resume() }
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             let counters = try await nodes[1].perform { await $0.parts.delivery.currentCounters() }
             #expect(counters.expired == 1)
             #expect(counters.delivered == 0)

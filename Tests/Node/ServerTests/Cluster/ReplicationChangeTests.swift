@@ -100,7 +100,7 @@ import Testing
         for id in 0..<OperatedCluster.rowCount {
             try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .all)
         }
-        try await nodes.wait(2)
+        try await nodes.letTimePass(.seconds(2))
         for node in nodes.cluster.nodes {
             try await node.perform { node in
                 let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
@@ -135,15 +135,13 @@ import Testing
             try await Self.leaveStaleRows(nodes, factor: 2)
             try await nodes.kill(2)
             try await nodes.alter("3")
-            try await nodes.wait(2)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.forceBlockedChange()
             try await nodes.settle()
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (-1, 1)", at: 0, .quorum)
             if startsFirst { try await nodes.kill(0, 1) }
             try await nodes.restart(2)
             if startsFirst { try await nodes.restart(0, 1) }
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == 1)
         }
     }
@@ -153,9 +151,7 @@ import Testing
             try await Self.leaveStaleRows(nodes, factor: 2)
             try await nodes.kill(2)
             try await nodes.alter("3")
-            try await nodes.wait(2)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.forceBlockedChange()
             try await nodes.settle()
             // Rows are not deleted without their automatic snapshot.
             let disk = nodes[2].machine.disk
@@ -163,7 +159,7 @@ import Testing
             disk.faults.failureProbability = 1
             let host = nodes.cluster.clients.host
             let start = LoopWork<Void, any Error>("start", on: host.loops[0], of: host) { try await nodes[2].restart() }
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             try #require(!nodes[2].isUp)
             let admin = AdminClient("127.0.0.1", port: 7_199, host: nodes[2].machine.host)
             let ready = await #expect(throws: AdminClientError.self) {
@@ -177,7 +173,7 @@ import Testing
             }
             disk.faults.failureProbability = 0
             try await start.value()
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == 0)
         }
     }

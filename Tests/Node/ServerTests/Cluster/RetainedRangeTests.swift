@@ -90,7 +90,9 @@ import Testing
                     try await nodes.ring { try await $0.cleanup(nil) }
                 }
                 try await nodes.restart(3)
-                try await nodes.wait(15)
+                try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
+                    nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                }
             }
             try await nodes.ring { try await $0.cleanup(nil) }
             #expect(try await nodes.count(.localOne) == OperatedCluster.rowCount)
@@ -118,7 +120,7 @@ import Testing
             }
             if way == "rebuild while down" {
                 await nodes[2].stop()
-                try await nodes.wait(15)
+                try await nodes.cluster.waitUntilSeenDown([2])
             }
             if way == "regain" {
                 try await nodes.alter("'a': 2, 'old': 1")
@@ -161,7 +163,10 @@ import Testing
             let third = try nodes.id(2)
             try await nodes.kill(2)
             try await nodes.ring { try await $0.assassinate(third) }
-            try await nodes.wait(40)
+            try await nodes.cluster.waitUntilHealed()
+            try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
+                nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+            }
             let voter = try nodes[0].running?.parts.metadata.current?.voters == [nodes.id(0)] ? 0 : 1
             let other = try nodes.id(1 - voter)
             try await nodes.kill(1 - voter)
@@ -182,7 +187,9 @@ import Testing
                     return after
                 }
             }
-            try await nodes.wait(5)
+            try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
+                nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+            }
             try await nodes.ring { try await $0.cleanup(nil) }
         }
     }

@@ -32,7 +32,7 @@ import Testing
             try await nodes.fillLarge()
             try await throttle(nodes[0], to: 16_384)
             try await nodes.alter("'a': 1, 'b': 1")
-            try await nodes.wait(5)
+            try await nodes.letTimePass(.seconds(5))
             let dead = try nodes.id(1)
             try await nodes.kill(1)
             try await nodes.ring { _ = try await $0.remove(dead, isForced: true) }
@@ -57,7 +57,7 @@ import Testing
             try await nodes.alter("'a': 1")
             try await nodes.settle()
             for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
-            try await nodes.wait(2)
+            try await nodes.letTimePass(.seconds(2))
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
             try await nodes[0].perform {
                 try await $0.parts.engine.flush()
@@ -66,7 +66,7 @@ import Testing
             try await throttle(nodes[0], to: 0)
             try await force("'a': 1, 'b': 1", nodes)
             try await nodes.restart(1)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilHealed()
             #expect(try await nodes.count(.all) == 0)
             #expect(try await nodes.count("k.large", at: 1, .localOne) == 40)
         }
@@ -81,7 +81,7 @@ import Testing
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
                 try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             }
-            try await nodes.wait(1)
+            try await nodes.waitUntilStreaming("Rebuild", to: 2)
             for tokens in [[source.tokens[0]], source.tokens] {
                 try await nodes[0].perform { node in
                     _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in

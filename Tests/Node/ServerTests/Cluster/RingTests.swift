@@ -57,7 +57,7 @@ import Testing
             // Everything is there without two of the others: each row has a replica among the two that live.
             cluster.nodes[0].kill()
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([0, 1])
             #expect(try await RingTests.count(cluster, at: 3, .one) == RingTests.rowCount)
         }
     }
@@ -79,7 +79,7 @@ import Testing
         let cluster = try loaded(seed: 13, nodeCount: 4, running: 3)
         try cluster.run { cluster in
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([2])
             let address: String = cluster.nodes[2].address.hostText
             try cluster.nodes[3].configuration.set("replace_address_first_boot", address)
             try await cluster.nodes[3].start()
@@ -130,7 +130,7 @@ import Testing
         try cluster.run { cluster in
             let id = try #require(cluster.nodes[3].running?.hostID)
             cluster.nodes[3].kill()
-            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.waitUntilSeenDown([3])
             let isDone: Bool = try await cluster.nodes[0].perform { try await $0.remove(id) }
             #expect(isDone)
             #expect(try await RingTests.count(cluster, at: 1, .all) == RingTests.rowCount)
@@ -147,9 +147,9 @@ import Testing
                         // It is killed in the middle.
                     }
                 }
-                try await cluster.clients.sleep(for: .milliseconds(Int64(200 + world.nowNanoseconds % 3_000)))
+                try await cluster.letTimePass(.milliseconds(Int64(200 + world.nowNanoseconds % 3_000)))
                 try await cluster.nodes[3].restart()
-                try await cluster.clients.sleep(for: .seconds(3))
+                try await cluster.waitUntilMembersAgree()
                 #expect(try await RingTests.count(cluster, at: 3) == RingTests.rowCount, "seed \(seed)")
                 #expect(cluster.nodes[3].running?.owners.count == 4, "seed \(seed)")
             }

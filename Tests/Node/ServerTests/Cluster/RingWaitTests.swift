@@ -20,7 +20,7 @@ import Testing
             #expect(try await nodes.ring { try await $0.declareLost(lost) })
             let host = nodes.cluster.clients.host
             let join = LoopWork("join", on: host.loops[0], of: host) { try await nodes[3].start() }
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             #expect(!nodes[3].isUp)
             try await nodes.restart(2)
             try await join.value()
@@ -63,7 +63,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "b", "b", "b", "b"], running: 5, replication: "'a': 1") { nodes in
             try await nodes.kill(2, 3, 4)
             try await nodes[5].start()
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             try await nodes.query("ALTER TABLE k.t ADD w int")
         }
     }

@@ -34,11 +34,10 @@ import Testing
             cluster.node.machine.disk.faults.failureProbability = 1
             #expect(await SchemaFaultTests.refusal("DROP TABLE k.t", again) == nil)
             #expect(await SchemaFaultTests.refusal("SELECT * FROM k.t", again) != nil)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.letTimePass(.seconds(20))
             #expect(files() >= before)
             cluster.node.machine.disk.faults.failureProbability = 0
-            try await cluster.clients.sleep(for: .seconds(40))
-            #expect(files() < before)
+            try await cluster.waitUntil("the files are removed", within: 60) { files() < before }
             #expect(await SchemaFaultTests.refusal(NodeFixture.table, again) == nil)
             #expect(try await again.query("SELECT * FROM k.t").rows.isEmpty)
         }
@@ -59,7 +58,7 @@ import Testing
             #expect(try await other.query("SELECT * FROM k.t").rows.isEmpty)
             #expect(await SchemaFaultTests.refusal("SELECT * FROM k.t", first) != nil)
             cluster.nodes[0].machine.disk.faults.failureProbability = 0
-            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.waitUntilMembersAgree()
             #expect(try await first.query("SELECT * FROM k.t").rows.isEmpty)
         }
     }

@@ -29,7 +29,7 @@ import Testing
         for factor in [1, 3] {
             try await cluster.execute(
                 "ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(factor)}")
-            try await cluster.clients.sleep(for: .seconds(60))
+            try await cluster.waitUntilRingIsStable()
         }
     }
 
@@ -44,7 +44,7 @@ import Testing
             while timeoutCount < 20, try await Self.timesOut(cluster) { timeoutCount += 1 }
             #expect((2..<20).contains(timeoutCount))
             try await cluster.execute(Self.insert, .all)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.letTimePass(.seconds(20))
             #expect(try await cluster.execute("SELECT c FROM k.t", .nodeLocal) == ["1"])
         }
     }
@@ -60,7 +60,7 @@ import Testing
             try await cluster.execute("DROP TABLE k.t")
             try await cluster.execute("CREATE TABLE k.t (id int PRIMARY KEY, c int) WITH ID = \(id)")
             try await cluster.execute(Self.insert, .all)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.letTimePass(.seconds(20))
             for node in cluster.nodes.indices {
                 #expect(try await cluster.execute("SELECT c FROM k.t", at: node, .nodeLocal) == ["1"], "node \(node)")
             }
@@ -73,7 +73,7 @@ import Testing
             try await Self.slowSnapshots(cluster)
             #expect(try await Self.timesOut(cluster))
             try await cluster.execute(Self.insert, .all)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.letTimePass(.seconds(20))
             #expect(try await cluster.execute("SELECT c FROM k.t") == ["1"])
         }
     }

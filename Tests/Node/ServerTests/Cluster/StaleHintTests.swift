@@ -28,7 +28,8 @@ import Testing
             let isAcknowledged = (try? await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1)", at: 0, .any)) != nil
             network.healAll()
             delayToFirstNode(.milliseconds(1), nodes)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilMembersAgree()
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(isAcknowledged == !isRecreated)
             #expect(try await nodes.count(at: 1, .all) == (isRecreated ? 0 : 1))
         }
@@ -42,9 +43,10 @@ import Testing
             try await nodes.query("DROP TABLE k.t", create)
             let (network, disk, successor) = (nodes.cluster.world.network, nodes[0].machine.disk, try nodes.id(2))
             network.split([nodes[0].machine], from: [nodes[1].machine, nodes[2].machine])
-            try await nodes.wait(15)
+            try await nodes.cluster.waitUntilSeenDown([0], by: [1, 2])
+            try await nodes.cluster.waitUntilSeenDown([1, 2], by: [0])
             if isRecreated { try await nodes.query("DROP TABLE k.t", create, at: 2) }
-            try await nodes.wait(1)
+            try await nodes.letTimePass(.seconds(1))
             try await nodes.fill(.any)
             if route == .formerReplica {
                 try await nodes.alter("'c': 1", at: 2)
@@ -56,9 +58,10 @@ import Testing
             // The hints are sent before their node has stored the new schema.
             (disk.faults.failingPathPart, disk.faults.failureProbability) = ("metadata", 1)
             network.healAll()
-            try await nodes.wait(20)
+            try await nodes.letTimePass(.seconds(20))
             disk.faults = DiskFaults()
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilMembersAgree()
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == (isRecreated ? 0 : OperatedCluster.rowCount))
         }
     }

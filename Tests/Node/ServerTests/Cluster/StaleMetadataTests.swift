@@ -27,7 +27,7 @@ import Testing
             }
             // The drop is still waiting for the slow node when another client adds the column again.
             async let dropped = cluster.execute("ALTER TABLE k.t DROP v")
-            try await cluster.clients.sleep(for: .milliseconds(310))
+            try await cluster.letTimePass(.milliseconds(310))
             try await cluster.execute("ALTER TABLE k.t ADD v text")
             for other in [0, 2] {
                 cluster.world.network.setLink(
@@ -37,7 +37,7 @@ import Testing
                 try await connection.query(Self.insert + suffix, options: QueryOptions(consistency: .quorum))
             }
             _ = try await dropped
-            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.waitUntilMembersAgree()
             if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
             #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
         }
@@ -54,7 +54,7 @@ import Testing
             }
             cluster.nodes[1].machine.suspend()
             async let resumed: Void = {
-                try await cluster.clients.sleep(for: .milliseconds(720))
+                try await cluster.letTimePass(.milliseconds(720))
                 for other in [0, 2] {
                     cluster.world.network.setLink(
                         from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, LinkBehavior())
@@ -63,14 +63,14 @@ import Testing
             }()
             // The drop is still waiting for the slow node when another client adds the column again.
             async let dropped = cluster.execute("ALTER TABLE k.t DROP v")
-            try await cluster.clients.sleep(for: .milliseconds(310))
+            try await cluster.letTimePass(.milliseconds(310))
             try await cluster.execute("ALTER TABLE k.t ADD v text")
             let refusal: CQLError? = try await AccessFixture.refusal {
                 try await connection.query(Self.insert, options: QueryOptions(consistency: .one))
             }
             try await resumed
             _ = try await dropped
-            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.waitUntilMembersAgree()
             if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
             #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
         }
@@ -84,7 +84,7 @@ import Testing
             let connection = try await cluster.clients.connect(to: cluster.nodes[0])
             cluster.world.network.split([cluster.nodes[2].machine], from: cluster.nodes[..<2].map(\.machine))
             async let healed: Void = {
-                try await cluster.clients.sleep(for: .milliseconds(heals ? 800 : 5_000))
+                try await cluster.letTimePass(.milliseconds(heals ? 800 : 5_000))
                 cluster.world.network.healAll()
             }()
             let warnings: [String] = try await connection.query(statement).warnings
@@ -110,9 +110,9 @@ import Testing
             }
             cluster.nodes[1].machine.suspend()
             _ = try await root.query("DROP ROLE ann")
-            try await cluster.clients.sleep(for: .milliseconds(720))
+            try await cluster.letTimePass(.milliseconds(720))
             async let written = try? ann.query("INSERT INTO k.t (id, v) VALUES (1, 'late')")
-            try await cluster.clients.sleep(for: .milliseconds(5))
+            try await cluster.letTimePass(.milliseconds(5))
             cluster.nodes[1].machine.resume()
             #expect(await written == nil)
         }
@@ -124,10 +124,10 @@ import Testing
             let root = try await cluster.logIn("cassandra")
             Self.failMetadata(of: cluster.nodes[1])
             _ = try await root.query("ALTER ROLE ann WITH PASSWORD = 'other'")
-            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.letTimePass(.seconds(5))
             let ann = try await cluster.logIn("ann", at: 1)
             Self.failMetadata(of: cluster.nodes[1], false)
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilMembersAgree()
             await #expect(throws: (any Error).self) { try await ann.query("SELECT v FROM k.t") }
             _ = try await cluster.logIn("ann", "other", at: 1).query("SELECT v FROM k.t")
         }
@@ -138,7 +138,7 @@ import Testing
             Self.failMetadata(of: cluster.nodes[1])
             try await cluster.execute("ALTER TABLE k.t DROP v")
             try await cluster.execute("ALTER TABLE k.t ADD v text")
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await cluster.letTimePass(.seconds(30))
             // From the second time on a statement may take the hot path.
             for _ in 0..<3 {
                 let refusal = try await AccessFixture.refusal { try await cluster.execute(Self.insert, at: 1, .one) }
@@ -148,7 +148,7 @@ import Testing
             #expect(try await cluster.execute("SELECT c FROM k.t", at: 1) == [])
             try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (1, 0, 'other')")
             Self.failMetadata(of: cluster.nodes[1], false)
-            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.waitUntilMembersAgree()
             try await cluster.execute(Self.insert, at: 1)
             #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'other'", "'new'"])
         }
@@ -165,7 +165,7 @@ import Testing
             #expect(try await AccessFixture.refusal { try await ann.query(select) }?.code == 0x1001)
             #expect(try await ann.query("SELECT * FROM system.peers").rows.count == 2)
             Self.failMetadata(of: cluster.nodes[1], false)
-            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.waitUntilMembersAgree()
             #expect(try await AccessFixture.refusal { try await ann.query(select) }?.code == 0x2100)
         }
     }
@@ -176,8 +176,10 @@ import Testing
             try await cluster.execute("CREATE TABLE k.other (id int PRIMARY KEY)")
             for node in [0, 2] { cluster.nodes[node].kill() }
             Self.failMetadata(of: cluster.nodes[1], false)
-            try await cluster.clients.sleep(for: .seconds(15))
-            try await cluster.execute(Self.insert, at: 1, .one)
+            try await cluster.waitUntilSeenDown([0, 2])
+            try await cluster.waitUntil("the survivor accepts a write", within: 15) {
+                try await AccessFixture.refusal { try await cluster.execute(Self.insert, at: 1, .one) } == nil
+            }
             #expect(try await cluster.execute("SELECT v FROM k.t", at: 1, .one) == ["'new'"])
         }
     }

@@ -32,11 +32,15 @@ import Testing
             disk.deleteFile(path)
             try await nodes.restart(0)
             try await nodes.alter("2")
-            try await nodes.wait(10)
+            try await nodes.letTimePass(.seconds(10))
             await nodes[0].stop()
             disk.putFile(bytes, at: path)
             try await nodes.restart(0)
-            try await nodes.wait(30)
+            if isCorrupt {
+                try await nodes.letTimePass(.seconds(30))
+            } else {
+                try await nodes.cluster.waitUntilHealed()
+            }
             #expect(try nodes.isIncomplete(0) == isCorrupt)
             if isCorrupt { return }
             try await nodes.settle()

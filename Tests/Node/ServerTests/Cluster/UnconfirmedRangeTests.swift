@@ -36,7 +36,7 @@ import Testing
             try await nodes.settle()
             try await nodes.query(
                 "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}", "DELETE FROM k.t WHERE id = 0")
-            try await nodes.wait(5)
+            try await nodes.letTimePass(.seconds(5))
             let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t"))
             for index in 0...1 {
                 try await nodes[index].perform { node in
@@ -60,7 +60,8 @@ import Testing
             let (former, receiver) = (order.filter { $0 < 3 }[0], order.filter { $0 >= 3 }[0])
             try await nodes.fill(.all)
             nodes.cluster.world.network.split([nodes[former].machine], from: [nodes[receiver].machine])
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilSeenDown([former], by: [receiver])
+            try await nodes.cluster.waitUntilSeenDown([receiver], by: [former])
             try await nodes.alter(receiver == 3 ? "'b': 1" : "'c': 1", at: order[4])
             try await nodes.settle(at: order[4])
             nodes.cluster.world.network.healAll()
@@ -74,9 +75,7 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes.alter("'a': 1, 'b': 1")
-            try await nodes.wait(2)
-            let report = try #require(try await nodes.ring { await $0.reports }.first)
-            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.forceBlockedChange()
             try await nodes.settle()
             try await nodes.alter("'a': 1")
             try await nodes.settle()

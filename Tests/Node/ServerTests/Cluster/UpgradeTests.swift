@@ -44,14 +44,19 @@ extension FormatVersion {
             for formats in [FormatVersion.newest, .next] { try await Self.restart(cluster.nodes[1], formats) }
             for index in [0, 2] { try await Self.restart(cluster.nodes[index], .next) }
         }
-        try cluster.world.run(for: .seconds(10))
         try cluster.run { cluster in
+            try await cluster.waitUntil("the upgrade is scheduled", within: 10) {
+                try await Self.report(cluster, at: 0).switchTime != nil
+            }
             let waiting: UpgradeReport = try await Self.report(cluster, at: 0)
             #expect(waiting.written == Self.present && waiting.canRollBack && waiting.switchTime != nil)
             #expect(waiting.nodes.allSatisfy { !$0.isWaitedFor })
         }
-        try cluster.world.run(for: .seconds(60))
         try cluster.run { cluster in
+            try await cluster.waitUntil("the formats are upgraded", within: 70) {
+                try await Self.report(cluster, at: 0).written != Self.present
+            }
+            try await cluster.waitUntilMembersAgree()
             for index in 0..<3 {
                 let done: UpgradeReport = try await Self.report(cluster, at: index)
                 #expect(

@@ -19,7 +19,8 @@ import Testing
             try await body(nodes)
             try await nodes.throttle(to: 0)
             try await nodes.settle()
-            try await nodes.wait(60)
+            // A change that was withdrawn must not begin now.
+            try await nodes.letTimePass(.seconds(60))
             #expect(nodes[0].running?.parts.metadata.current?.members.count { $0.state == .normal } == 5)
         }
     }
@@ -33,11 +34,20 @@ import Testing
         } catch let failure as RingFailure { return failure }
     }
 
+    private static func waitUntilRemovalIsQueued(of id: NodeID, _ nodes: OperatedCluster) async throws {
+        try await nodes.cluster.waitUntil("the removal is queued and its node is declared lost", within: 30) {
+            let isQueued = try await nodes.ring { await !$0.requestedChanges.isEmpty }
+            return isQueued && nodes[0].running?.parts.metadata.current?.lostNodes == [id]
+        }
+    }
+
     @Test func aDecommissionIsListedAndCanBeAborted() throws {
         try Self.run { nodes in
             async let failure = Self.failure(at: 4, nodes) { try await $0.decommission(isForced: false) }
             async let repeated = Self.failure(at: 4, nodes) { try await $0.decommission(isForced: false) }
-            try await nodes.wait(5)
+            try await nodes.cluster.waitUntil("the decommission is listed", within: 30) {
+                try await nodes.ring(at: 4) { await $0.reports.last?.change.kind == .leave }
+            }
             let report = try #require(try await nodes.ring(at: 4) { await $0.reports.last })
             try #require(report.change.kind == .leave && report.isQueued)
             #expect(report.explanation.contains("replication of k"))
@@ -52,8 +62,7 @@ import Testing
             try await nodes.kill(4)
             if wasRequestedBefore { _ = try await nodes.ring { try await $0.declareLost(id) } }
             async let failure = Self.failure(at: 0, nodes) { try await $0.remove(id) }
-            try await nodes.wait(10)
-            #expect(nodes[0].running?.parts.metadata.current?.lostNodes == [id])
+            try await Self.waitUntilRemovalIsQueued(of: id, nodes)
             try await nodes.ring { ring in
                 for change in await ring.requestedChanges { try await ring.abort(change.id) }
             }
@@ -87,7 +96,7 @@ import Testing
             let id = try nodes.id(4)
             try await nodes.kill(4)
             async let failure = Self.failure(at: 0, nodes) { try await $0.remove(id) }
-            try await nodes.wait(10)
+            try await Self.waitUntilRemovalIsQueued(of: id, nodes)
             try await nodes.restart(4)
             try await nodes.throttle(to: 0)
             #expect(try await failure == .isAlive(id))

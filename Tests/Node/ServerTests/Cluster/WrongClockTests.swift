@@ -11,7 +11,7 @@ import Testing
             try await nodes.query("ALTER TABLE k.t WITH cdc = true")
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) USING TTL 1800", at: 0, .all)
             nodes[0].machine.time.jump(byMicroseconds: 3_600_000_000)
-            try await nodes.wait(5)
+            try await nodes.cluster.waitUntilClockIsMeasured(of: 0)
             let rows = try await nodes.cluster.execute("SELECT operation FROM changes(k.t) WHERE position = 'snapshot'")
             #expect(rows == ["'snapshot'", "'progress'"])
         }
@@ -31,7 +31,7 @@ import Testing
     @Test(arguments: [7_200, -7_200] as [Int64]) func anOutvotedClockExpiresNoValueEarly(seconds: Int64) throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             nodes[0].machine.time.jump(byMicroseconds: seconds * 1_000_000)
-            try await nodes.wait(5)
+            try await nodes.cluster.waitUntilClockIsMeasured(of: 0)
             // Repeating a statement puts it on the hot path.
             for id in 0..<6 {
                 try await nodes.query(
@@ -41,7 +41,7 @@ import Testing
                 try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
             }
             nodes[0].machine.time.jump(byMicroseconds: -seconds * 1_000_000)
-            try await nodes.wait(5)
+            try await nodes.cluster.waitUntilClockIsMeasured(of: 0)
             #expect(try await nodes.count(.all) == 6)
         }
     }
@@ -60,7 +60,7 @@ import Testing
             for index in wrong { nodes[index].machine.time.jump(byMicroseconds: -100_000_000) }
             try await nodes.kill(1)
             try await nodes.query("DELETE FROM k.t WHERE id = 0")
-            try await nodes.wait(120)
+            try await nodes.letTimePass(.seconds(120))
             for path in ["/flush", "/compact"] { try await run(path) }
             try await nodes.restart(1)
             #expect(try await nodes.count(.all) == OperatedCluster.rowCount - 1)
