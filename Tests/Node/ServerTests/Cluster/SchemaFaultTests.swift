@@ -1,11 +1,12 @@
 import CQL
+import DataModel
 import Driver
 import Environment
 import SimulatedHost
 import Simulation
 import Testing
 
-/// Changes of the schema that a node's disk does not let it carry out at once.
+/// Schema changes that a node cannot apply at once, or only in part.
 @Suite struct SchemaFaultTests {
     private static let keyspace =
         "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
@@ -75,6 +76,19 @@ import Testing
             cluster.node.machine.disk.faults.capacityByteCount = nil
             #expect(await SchemaFaultTests.refusal("CREATE TABLE k.later (id int PRIMARY KEY)", connection) == nil)
             #expect(try await connection.query("SELECT * FROM k.later").rows.isEmpty)
+        }
+    }
+
+    // MARK: Options of another release
+
+    /// What another release has stored in the schema and this one cannot use.
+    @Test func anUnusableCompactionOptionIsLoggedOnce() throws {
+        try OperatedCluster.run(["a"], replication: "1", shardCount: 2) { nodes in
+            try await nodes.editKeyspace {
+                $0.tables["t"]?.options.compaction = ["class": "SizeTieredCompactionStrategy", "a_later_option": "1"]
+            }
+            try await nodes.query("CREATE TABLE k.u (id int PRIMARY KEY)")
+            #expect(nodes[0].logLines.count { $0.contains("A compaction option cannot be used") } == 1)
         }
     }
 }

@@ -1,3 +1,4 @@
+import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
@@ -9,8 +10,12 @@ import Testing
 
 @testable import NodeCore
 
-/// Hints of a coordinator that has not heard of a schema change yet.
-@Suite struct StaleHintTests {
+/// Hints that are stale, lost or expired.
+@Suite struct HintTests {
+    // MARK: Stale hints
+
+    // Hints of a coordinator that has not heard of a schema change yet.
+
     private let hints = ["hinted_handoff_enabled": "true"]
     private let create = "CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18"
 
@@ -71,6 +76,56 @@ import Testing
             nodes.cluster.world.network.changeLink(from: nodes[other].machine, to: nodes[0].machine) { link in
                 (link.latency.minimum, link.latency.maximum) = (latency, latency)
             }
+        }
+    }
+
+    // MARK: Lost hints
+
+    /// Repair after hint files were lost, which marks the ranges of all tables.
+    @Test func userTablesAreRepairedBeforeSystemTables() throws {
+        let settings = ["hinted_handoff_enabled": "true", "continuous_repair": "true", "num_tokens": "16"]
+        try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: settings) { nodes in
+            // Tables that were never repaired are otherwise taken by name.
+            try await nodes.query(
+                "CREATE KEYSPACE z WITH replication = \(OperatedCluster.options("3"))",
+                "CREATE TABLE z.t (id int PRIMARY KEY)", "DROP KEYSPACE k")
+            try await nodes.kill(2)
+            for id in 0..<10 { try await nodes.query("INSERT INTO z.t (id) VALUES (\(id))", at: 0, .quorum) }
+            await nodes[0].stop()
+            let disk = nodes[0].machine.disk
+            for path in disk.files() where path.hasSuffix(".hints") { disk.deleteFile(path) }
+            try await nodes.restart(0, 2)
+            // This is too short to repair the system tables first.
+            try await nodes.letTimePass(.seconds(15))
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count("z.t", at: 2, .one) == 10)
+        }
+    }
+
+    // MARK: Hints of read repair
+
+    /// Rows that a read repairs during a ring change go on to the new replicas as hints.
+    @Test(arguments: [false, true])
+    func theHintExpiresWhateverTheAgeOfItsRow(isOld: Bool) throws {
+        try OperatedCluster.run(["east", "east", "west"], replication: "'east': 2") { nodes in
+            try await nodes.fillLarge()
+            try await nodes.query("CREATE TABLE k.r (id int PRIMARY KEY)")
+            try await nodes.kill(1)
+            try await nodes.query("INSERT INTO k.r (id) VALUES (1)" + (isOld ? " USING TIMESTAMP 1" : ""))
+            try nodes[1].configuration.set("hinted_handoff_enabled", "true")
+            try await nodes.restart(1)
+            try await nodes[1].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform {
+                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+            }
+            try await nodes.alter("'east': 2, 'west': 1")
+            #expect(try await nodes.count("k.r", .quorum) == 1)
+            try await nodes.settle()
+            try await nodes[1].perform { await $0.parts.delivery.resume() }
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
+            let counters = try await nodes[1].perform { await $0.parts.delivery.currentCounters() }
+            #expect(counters.expired == 1)
+            #expect(counters.delivered == 0)
         }
     }
 }
