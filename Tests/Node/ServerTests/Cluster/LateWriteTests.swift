@@ -235,6 +235,8 @@ import Testing
             cluster.nodes[1].kill()
             try await cluster.waitUntilSeenDown([1])
             try await cluster.waitUntilMembersAgree()
+            // A recent decision is sent again as a whole. Only the rows of an older one are copied.
+            try await cluster.letTimePass(.seconds(10))
             cluster.delay(from: 2, to: 0, milliseconds: 100)
             let start = cluster.world.nowNanoseconds
             #expect(try await cluster.execute("SELECT c FROM k.t WHERE id = 1 AND c = 0", .serial) == ["0"])

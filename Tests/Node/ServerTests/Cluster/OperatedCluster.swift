@@ -176,13 +176,13 @@ struct OperatedCluster: Sendable {
         _ = try await ring { try await $0.goOnWithoutMissingReplicas(report) }
     }
 
-    /// Waits until a node has received some, but not all, of a stream with this title.
+    /// Waits until a node is fetching a table in a stream with this title.
     func waitUntilStreaming(_ title: String, to index: Int, sourceLocation: SourceLocation = #_sourceLocation)
         async throws
     {
         let receiver = try #require(self[index].running, sourceLocation: sourceLocation).parts.streams.receiver
         try await cluster.waitUntil("\(title) is streaming", within: 30, sourceLocation: sourceLocation) {
-            receiver.progress().contains { $0.title == title && $0.byteCount > 0 && !$0.isDone }
+            receiver.progress().contains { $0.title == title && $0.table != nil }
         }
     }
 

@@ -5,6 +5,7 @@ import Environment
 import NodeCore
 import SimulatedHost
 import Simulation
+import Testing
 
 /// Three nodes with the table `k.t (id, c, v)` on all of them, and no continuous repair.
 enum WriteFixture {
@@ -18,7 +19,7 @@ enum WriteFixture {
             try await cluster.execute(
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
             try await cluster.execute(table + options)
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilMembersAgree()
         }
         return cluster
     }
