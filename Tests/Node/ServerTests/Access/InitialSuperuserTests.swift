@@ -137,6 +137,7 @@ import Testing
                 try await Self.upgrade(node)
             }
         }
+        // Every node has the opportunity to generate a password.
         try cluster.world.run(for: .seconds(60))
         try cluster.run { cluster in
             var passwords: [String] = []
@@ -166,7 +167,9 @@ import Testing
             #expect(try await AccessFixture.refusal { try await cluster.logIn("cassandra", password) }?.code == 0x0100)
             try await cluster.clients.sleep(for: .seconds(12))
             node.machine.disk.faults.failureProbability = 0
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntil("the superuser can log in", within: 30) {
+                try await AccessFixture.refusal { try await cluster.logIn("cassandra", password) } == nil
+            }
             #expect(try await Self.line(Self.file, of: node) == password)
             #expect(try await cluster.logIn("cassandra", password).isOpen)
         }

@@ -177,6 +177,16 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         return client
     }
 
+    private func wait(
+        until goal: String, within seconds: UInt64, sourceLocation: SourceLocation = #_sourceLocation,
+        _ condition: () -> Bool
+    ) throws {
+        let end: UInt64 = world.nowNanoseconds + seconds * 1_000_000_000
+        while !condition(), world.nowNanoseconds < end { try world.run(for: .milliseconds(10)) }
+        let isReached: Bool = condition()
+        try #require(isReached, "Waited \(seconds) s in vain until \(goal).", sourceLocation: sourceLocation)
+    }
+
     /// What comes back within a second.
     private func answer(_ text: String) throws -> String {
         let client: ByteClient = try connect(text)
@@ -276,7 +286,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
     @Test func tellsLineByLineHowFarWorkIs() throws {
         _ = try startWork()
         let client: ByteClient = try connect("POST /work HTTP/1.1\r\n\r\n")
-        try world.run(for: .seconds(5))
+        try wait(until: "the work is done", within: 5) { client.text.contains("\"state\":\"done\"") }
         #expect(client.text.contains("Content-Type: application/x-ndjson\r\n"))
         let lines: [Substring] = client.text.split(separator: "\r\n\r\n")[1].split(separator: "\n")
         let reports: [OperationReport] = try lines.map { try OperationReport(json: JSONValue(parsing: String($0))) }
@@ -302,8 +312,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         let client: ByteClient = try connect("POST /work HTTP/1.1\r\n\r\n")
         try world.run(for: .milliseconds(700))
         client.close()
-        try world.run(for: .seconds(5))
-        #expect(operations.known.map(\.report.state) == [.done])
+        try wait(until: "the work is done", within: 5) { operations.known.map(\.report.state) == [.done] }
         let answer: String = try answer("POST /work?wait=false HTTP/1.1\r\n\r\n")
         #expect(answer.contains("\"state\":\"running\""))
     }
@@ -314,8 +323,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         try world.run(for: .milliseconds(700))
         let host: Host = self.host
         try world.run(on: host.loops[0]) { try await operations.known[0].stop() }
-        try world.run(for: .seconds(2))
-        #expect(client.text.contains("\"state\":\"stopped\""))
+        try wait(until: "the stop is reported", within: 2) { client.text.contains("\"state\":\"stopped\"") }
     }
 
     @Test func keepsNoMoreOperationsThanItsLimit() throws {
@@ -362,10 +370,9 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         _ = try start(FakeAdministration(time: host.time))
         let client: ByteClient = try connect(
             get("/version") + get("/health") + get("/nothing", "Connection: close\r\n"))
-        try world.run(for: .seconds(6))
+        try wait(until: "the connection is closed", within: 6) { client.isClosed }
         let statuses: [Substring] = client.text.split(separator: "HTTP/1.1 ").map { $0.prefix(3) }
         #expect(statuses == ["200", "200", "404"])
-        #expect(client.isClosed)
     }
 
     @Test func takesARequestInPieces() throws {
@@ -383,10 +390,9 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
     func closesAConnectionThatMakesNoSense(text: String) throws {
         _ = try start()
         let client: ByteClient = try connect(text + get("/health"))
-        try world.run(for: .seconds(1))
+        try wait(until: "the connection is closed", within: 1) { client.isClosed }
         #expect(client.text.hasPrefix("HTTP/1.1 400 ") || client.text.hasPrefix("HTTP/1.1 505 "))
         #expect(!client.text.contains("alive"))
-        #expect(client.isClosed)
     }
 
     @Test func doesNotWaitForEverForARequest() throws {
@@ -394,9 +400,8 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         let client: ByteClient = try connect("GET /health HTTP/1.1\r\n")
         try world.run(for: .seconds(29))
         #expect(!client.isClosed)
-        try world.run(for: .seconds(2))
+        try wait(until: "the connection is closed", within: 2) { client.isClosed }
         #expect(client.text.hasPrefix("HTTP/1.1 408 "))
-        #expect(client.isClosed)
     }
 
     @Test func takesNoMoreConnectionsThanItsLimit() throws {
@@ -408,8 +413,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         #expect(!first.isClosed && !second.isClosed && third.isClosed)
         #expect(third.text.hasPrefix("HTTP/1.1 503 "))
         first.send(Array(get("/health", "Connection: close\r\n").utf8))
-        try world.run(for: .seconds(1))
-        #expect(first.isClosed)
+        try wait(until: "the connection is closed", within: 1) { first.isClosed }
         #expect(try status(get("/health")) == 200)
     }
 
@@ -419,8 +423,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         let busy: ByteClient = try connect(get("/version"))
         try world.run(for: .seconds(1))
         try world.run(on: host.loops[0]) { await server.stop() }
-        try world.run(for: .seconds(10))
-        #expect(idle.isClosed && busy.isClosed)
+        try wait(until: "both connections are closed", within: 10) { idle.isClosed && busy.isClosed }
         #expect(throws: NetworkError.self) { try connect() }
     }
 

@@ -115,10 +115,13 @@ import Testing
         try drifted().run { cluster in
             try await cluster.beginSlowRepair()
             try await cluster.cql("ALTER KEYSPACE k WITH replication = \(Self.simple.replacing("2", with: "4"))")
-            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.waitUntil("the new replicas are in place", within: 120) {
+                cluster.nodes.allSatisfy { $0.running?.isRingChanging == false }
+            }
             try await cluster.takeDown(3)
-            let report: JSONValue = try await cluster.look("/repairs")["repairs"].elements[0]
-            try #require(report["state"] == .string("failed"))
+            try await cluster.waitUntil("the repair has failed", within: 60) {
+                try await cluster.look("/repairs")["repairs"].elements[0]["state"] == .string("failed")
+            }
             let rows: [String] = try await cluster.cql(
                 "SELECT successful_ranges FROM system_distributed.parent_repair_history", .quorum)
             #expect(rows.count == 1 && !rows[0].contains("("), "\(rows)")
@@ -209,12 +212,12 @@ extension SimulatedCluster {
 
     fileprivate func takeDown(_ node: Int) async throws {
         nodes[node].kill()
-        try await clients.sleep(for: .seconds(20))
+        try await waitUntilSeenDown([node])
     }
 
     fileprivate func bringUp(_ node: Int) async throws {
         try await nodes[node].restart()
-        try await clients.sleep(for: .seconds(10))
+        try await waitUntilMembersAgree()
     }
 
     /// Returns the operation's ID once some of its ranges are in the checkpoint.
@@ -225,12 +228,12 @@ extension SimulatedCluster {
         }
         let begun: JSONValue = try await port(0).post(
             "/repair/cluster", [.init("keyspace", "k"), .init("kind", "full"), .init("wait", "false")])
-        while true {
-            try await clients.sleep(for: .seconds(1))
+        try await waitUntil("three ranges are in the checkpoint", within: 300) {
             let saved: JSONValue = try await look("/repair/status")["cluster_repair"]
             try #require(saved["running"].isTrue)
-            if saved["ranges_done"].integerValue >= 3 { return begun["id"].plainText }
+            return saved["ranges_done"].integerValue >= 3
         }
+        return begun["id"].plainText
     }
 
     fileprivate func repairedRanges() async throws -> [String] {

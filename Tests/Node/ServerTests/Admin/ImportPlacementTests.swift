@@ -42,7 +42,8 @@ import Testing
             try await backUpAndTruncate([0, 1], of: nodes)
             try await nodes.fillLarge()
             try await nodes.alter("4")
-            try await nodes.wait(2)
+            // The import starts while the throttled streams are under way.
+            try await nodes.letTimePass(.seconds(2))
             let report = try await restore(nodes)
             #expect(report.reason == nil)
             #expect(report.result["tables"].elements.count == 2)
@@ -85,8 +86,8 @@ import Testing
             let tokens = try #require(parts.metadata.current?.member(nodes.id(1))).tokens
             let host = nodes.cluster.clients.host
             let move = LoopWork<Bool, any Error>("move", on: host.loops[0], of: host) {
-                while !parts.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds) {
-                    try await nodes.wait(1)
+                try await nodes.cluster.waitUntil("the import has begun", within: 60) {
+                    parts.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds)
                 }
                 return try await nodes[1].perform { try await $0.move(to: tokens.map { Token($0.value + 1) }) }
             }

@@ -37,7 +37,7 @@ import Testing
             }
             connection.close()
         }
-        try cluster.world.run(for: .seconds(5))
+        try cluster.run { try await $0.waitUntilMembersAgree() }
         return cluster
     }
 
@@ -78,6 +78,7 @@ import Testing
     @Test func aNodeTellsOfItself() throws {
         let cluster = try LiveAdministrationTests.started()
         try cluster.run { cluster in
+            try await cluster.letTimePass(.seconds(5))
             let node = try await LiveAdministrationTests.get("/info", at: 2, of: cluster, as: NodeReport.self)
             #expect(node.endpoint.address == cluster.nodes[2].address.hostText)
             #expect(node.rack == "r3")
@@ -192,7 +193,7 @@ import Testing
     @Test func aNodeThatIsKilledIsShownDown() throws {
         let cluster = try LiveAdministrationTests.started()
         try cluster.run { cluster in cluster.nodes[1].kill() }
-        try cluster.world.run(for: .seconds(15))
+        try cluster.run { try await $0.waitUntilSeenDown([1]) }
         try cluster.run { cluster in
             let status = try await LiveAdministrationTests.get("/status", of: cluster, as: RingReport.self)
             #expect(status.nodes.map(\.isUp) == [true, false, true])
@@ -291,7 +292,9 @@ import Testing
             #expect(try await client.get("/version", as: VersionReport.self).protocols == [3, 4, 5])
         }
         // The start gives up, and the port goes with it.
-        try cluster.world.run(for: .seconds(120))
+        try cluster.run { cluster in
+            try await cluster.waitUntil("the start has failed", within: 120) { !cluster.node.isChanging }
+        }
         try cluster.run { cluster -> Void in
             await #expect(throws: AdminClientError.refused(host: "127.0.0.1", port: 7_199)) {
                 try await LiveAdministrationTests.client(cluster, 0).get("/ready", as: Readiness.self)

@@ -65,11 +65,13 @@ import Testing
             let files = "SELECT file FROM system_views.tombstones WHERE keyspace_name = 'k' AND table_name = 't'"
             try await PurgeAndImportTests.run(cluster, [PurgeAndImportTests.keyspace(factor), table] + inserts)
             for node in 0..<3 { try await PurgeAndImportTests.operate(cluster, node, "/flush") }
+            // The rows expire, and the periodic search for expired SSTables runs.
             try await cluster.clients.sleep(for: .seconds(70))
             #expect(try await PurgeAndImportTests.run(cluster, [files], at: .one) == (factor == 1 ? 0 : 2))
             for node in 0..<3 { try await PurgeAndImportTests.operate(cluster, node, "/repair") }
-            try await cluster.clients.sleep(for: .seconds(70))
-            #expect(try await PurgeAndImportTests.run(cluster, [files], at: .one) == 0)
+            try await cluster.waitUntil("the expired SSTables are gone", within: 70) {
+                try await PurgeAndImportTests.run(cluster, [files], at: .one) == 0
+            }
         }
     }
 
@@ -78,12 +80,12 @@ import Testing
             let table = "CREATE TABLE k.t (k int PRIMARY KEY, v map<int, text>)"
             try await PurgeAndImportTests.run(cluster, [PurgeAndImportTests.keyspace(2), table])
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([1])
             let value = String(repeating: "v", count: 100_000)
             let updates: [String] = (0..<7).map { "UPDATE k.t SET v[\($0)] = '\(value)' WHERE k = 1" }
             try await PurgeAndImportTests.run(cluster, updates, at: .one)
             try await cluster.nodes[1].restart()
-            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.waitUntilMembersAgree()
             #expect(try await PurgeAndImportTests.run(cluster, ["SELECT v FROM k.t WHERE k = 1"]) == 1)
             let preview = try await PurgeAndImportTests.operate(
                 cluster, 0, "/repair", [("keyspace", "k"), ("kind", "preview")])
@@ -127,10 +129,11 @@ import Testing
             for id in 1...2 { try await cluster.execute("INSERT INTO k.t (id, c) VALUES (\(id), 1)", .all) }
             let folder: String = try await Self.snapshot(cluster)
             try await cluster.execute("DELETE FROM k.t WHERE id = 1", .all)
+            // Most of the grace period passes.
             try await cluster.clients.sleep(for: .seconds(240))
             for node in 0..<3 { try await Self.operate(cluster, node, "/repair") }
             await cluster.nodes[2].stop()
-            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.waitUntilSeenDown([2])
             #expect(try await Self.operate(cluster, 0, "/import", [("directory", folder)]).reason == nil)
             // The last node purges the tombstone while the node with the hints is down.
             await cluster.nodes[0].stop()
@@ -138,7 +141,8 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(70))
             try await Self.operate(cluster, 2, "/compact")
             try await cluster.nodes[0].restart()
-            try await cluster.clients.sleep(for: .seconds(60))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilNoHintsAreLeft()
             #expect(try await cluster.execute("SELECT id FROM k.t", at: 2, .nodeLocal) == ["2"])
         }
     }

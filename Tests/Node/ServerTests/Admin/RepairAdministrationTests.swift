@@ -31,10 +31,10 @@ import Testing
             try await write("CREATE TABLE k.t (id int PRIMARY KEY, v int)", .one)
             for id in 0..<70 { try await write("INSERT INTO k.t (id, v) VALUES (\(id), 1)", .all) }
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([2])
             for id in 70..<100 { try await write("INSERT INTO k.t (id, v) VALUES (\(id), 1)", .quorum) }
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.waitUntilMembersAgree()
         }
         return cluster
     }
@@ -73,7 +73,7 @@ import Testing
         let cluster = try RepairAdministrationTests.drifted(2)
         try cluster.run { cluster in
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([1])
             let failed = try await RepairAdministrationTests.repair(cluster, 0)
             #expect(failed.state == .failed)
             let lines: [Substring] = failed.reason?.split(separator: "\n") ?? []
@@ -98,6 +98,14 @@ import Testing
         return try await connection.query(text).rows.map { row in (0..<row.count).map { row.literal(at: $0) } }
     }
 
+    private static func waitForHistory(of repairCount: Int, in cluster: SimulatedCluster) async throws {
+        let text =
+            "SELECT parent_id FROM system_distributed.parent_repair_history WHERE finished_at > 0 ALLOW FILTERING"
+        try await cluster.waitUntil("the history has \(repairCount) finished repairs", within: 10) {
+            try await rows(cluster, text).count >= repairCount
+        }
+    }
+
     /// Also while nodes repair by themselves what they know to be missed.
     @Test(arguments: 0..<4 as Range<UInt64>) func aSecondRepairFindsNothing(_ seed: UInt64) throws {
         let cluster = try SimulatedCluster(
@@ -114,10 +122,11 @@ import Testing
             try await write("CREATE TABLE k.t (id int PRIMARY KEY, v int)", .one)
             for id in 0..<200 { try await write("INSERT INTO k.t (id, v) VALUES (\(id), 1)", .all) }
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([2])
             for id in 0..<60 { try await write("INSERT INTO k.t (id, v) VALUES (\(id), 2)", .quorum) }
             for id in 60..<120 { try await write("DELETE FROM k.t WHERE id = \(id)", .quorum) }
             try await cluster.nodes[2].restart()
+            // The repair starts at different points of the returning node's own repairs.
             try await cluster.clients.sleep(for: .milliseconds(Int64(2_000 + seed * 150)))
             let first = try await RepairAdministrationTests.repair(cluster, 0)
             #expect(first.state == .done, "seed \(seed)")
@@ -132,11 +141,11 @@ import Testing
         try cluster.run { cluster in
             _ = try await RepairAdministrationTests.repair(cluster, 0, [HTTPRequest.Parameter("kind", "preview")])
             let done = try await RepairAdministrationTests.repair(cluster, 0)
-            try await cluster.clients.sleep(for: .seconds(2))
+            try await RepairAdministrationTests.waitForHistory(of: 1, in: cluster)
             cluster.nodes[1].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([1])
             _ = try await RepairAdministrationTests.repair(cluster, 0)
-            try await cluster.clients.sleep(for: .seconds(2))
+            try await RepairAdministrationTests.waitForHistory(of: 2, in: cluster)
             let repairs: [[String]] = try await RepairAdministrationTests.rows(
                 cluster,
                 "SELECT keyspace_name, columnfamily_names, exception_message FROM system_distributed.parent_repair_history "

@@ -29,7 +29,7 @@ import Testing
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(factor)}")
             connection.close()
         }
-        try cluster.world.run(for: .seconds(5))
+        try cluster.run { try await $0.waitUntilMembersAgree() }
         return cluster
     }
 
@@ -38,7 +38,7 @@ import Testing
         try cluster.run { cluster in
             for node in 0..<3 { #expect(try await StopAdviceTests.ask(cluster, node) == StopAdviceTests.yes) }
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([2])
             let down: String = cluster.nodes[2].address.hostText
             await #expect(
                 throws: AdminClientError.failed(
@@ -56,7 +56,7 @@ import Testing
         try cluster.run { cluster in
             // Also while another node is down: waiting for that one would not help.
             cluster.nodes[2].kill()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilSeenDown([2])
             await #expect(
                 throws: AdminClientError.invalid(
                     "Without this node the keyspace k has too few replicas for QUORUM: it needs 2, and there are 1 others."

@@ -142,6 +142,7 @@ import Testing
             #expect(all.map { $0["name"].plainText } == ["kept", "short"])
             #expect(try await StorageAdministrationTests.linkedSnapshots(cluster) == ["kept", "short"])
         }
+        // The time to live of one snapshot passes.
         try cluster.world.run(for: .seconds(200))
         try cluster.run { cluster in
             let left = try await StorageAdministrationTests.get("/listsnapshots", of: cluster)["snapshots"].elements

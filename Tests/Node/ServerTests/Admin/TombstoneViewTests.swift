@@ -31,6 +31,7 @@ import Testing
             _ = try await admin.operate("/flush", [HTTPRequest.Parameter("keyspace", "k")]) { _ in }
             for row in 0..<10 { try await run("DELETE FROM k.t WHERE p = 1 AND c = \(row)") }
             _ = try await admin.operate("/flush", [HTTPRequest.Parameter("keyspace", "k")]) { _ in }
+            // A short grace period passes.
             try await cluster.clients.sleep(for: .seconds(120))
             let found = try await connection.query(
                 "SELECT tombstones, stays_because FROM system_views.tombstones "

@@ -19,11 +19,11 @@ import Testing
             try await cluster.nodes.kill(2)
             try await cluster.insert(15..<20)
             let covered = try await cluster.mark()
-            try await cluster.nodes.wait(10)
+            try await cluster.waitUntilArchived()
             #expect(try await cluster.spans().map(\.gap) == [nil])
             try await cluster.nodes.restart(1, 2)
             let lost = try await cluster.mark()
-            try await cluster.nodes.wait(50)
+            try await cluster.waitForScheduledBackup(after: lost)
             try await cluster.insert(20..<25)
 
             #expect(try await cluster.values(asOf: cluster.mark()) == Array(0..<25))
@@ -39,7 +39,7 @@ import Testing
             for node in 0..<nodeCount {
                 try await cluster.insert((10 + node)..<(11 + node))
                 await cluster.nodes[node].stop()
-                try await cluster.nodes.wait(2)
+                try await cluster.nodes.letTimePass(.seconds(2))
                 try await cluster.nodes.restart(node)
             }
 
@@ -82,14 +82,15 @@ import Testing
         try ArchivedCluster.run { cluster in
             cluster.objects.faults.isUnreachable = true
             try await cluster.insert(10..<15)
-            try await cluster.nodes.wait(30)
+            try await cluster.nodes.letTimePass(.seconds(30))
             try await cluster.insert(15..<20)
             let time = try await cluster.mark()
             #expect(cluster.nodes[0].logLines.count { $0.contains("Cannot upload to the archive") } == 1)
             let status = try await cluster.status()
             cluster.objects.faults.isUnreachable = false
             cluster.objects.faults.failureAfterEffect = 0.5
-            try await cluster.nodes.wait(20)
+            // Several uploads take effect but report a failure.
+            try await cluster.nodes.letTimePass(.seconds(20))
             cluster.objects.faults.failureAfterEffect = 0
 
             #expect(status.failure != nil && status.lagMicroseconds >= 30_000_000)
@@ -107,7 +108,7 @@ import Testing
             try await cluster.nodes.fillLarge()
             let after = try await cluster.mark()
             cluster.objects.faults.isUnreachable = false
-            try await cluster.nodes.wait(60)
+            try await cluster.waitForScheduledBackup(after: after)
 
             #expect(try await cluster.values(asOf: before) == Array(0..<15))
             #expect(await cluster.refusal("large", asOf: after).contains("dropped writes"))
@@ -120,7 +121,7 @@ import Testing
         try ArchivedCluster.run { cluster in
             try await cluster.insert(10..<12)
             cluster.nodes[0].machine.time.jump(byMicroseconds: seconds * 1_000_000)
-            try await cluster.nodes.wait(12)
+            try await cluster.waitUntilArchived()
 
             #expect(try await cluster.refusal(asOf: cluster.mark()).contains("wrong clock"))
         }
@@ -132,8 +133,10 @@ import Testing
             cluster.nodes[2].machine.time.jump(byMicroseconds: 3_600_000_000)
             try await cluster.nodes.restart(2)
             cluster.nodes[2].machine.time.jump(byMicroseconds: -3_600_000_000)
-            try await cluster.nodes.wait(30)
+            try await cluster.waitUntilArchived()
+            try await cluster.nodes.letTimePass(.microseconds(ArchiveLog.writeSpreadMicroseconds))
             try await cluster.nodes.kill(1)
+            try await cluster.waitUntilArchived()
 
             #expect(try await cluster.spans().map(\.gap) == [nil])
         }
@@ -150,7 +153,7 @@ import Testing
                 "BACKUP KEYSPACE k TO \(other) WITH detached = true AND throttle = '1B/s'",
                 "DROP BACKUP '\(id)' IN \(other) WITH detached = true")
             try await cluster.restore(asOf: cluster.mark(), into: "k")
-            try await cluster.nodes.wait(70)
+            try await cluster.waitForScheduledBackup(after: cluster.mark())
             #expect(try await cluster.backups().count == 2)
         }
     }
@@ -172,7 +175,7 @@ import Testing
             #expect(try await cluster.refusal(asOf: cluster.mark()).contains("imported into the table k.t"))
             #expect(await cluster.refusal("copy", asOf: restored).contains("k.copy was restored"))
             #expect(try await cluster.values(asOf: restored) == Array(0..<10))
-            try await cluster.nodes.wait(70)
+            try await cluster.waitForScheduledBackup(after: cluster.mark())
             #expect(try await cluster.values(of: "copy", asOf: cluster.mark()) == Array(0..<10))
             #expect(try await cluster.backups().count == 2)
         }
@@ -208,7 +211,7 @@ import Testing
         try ArchivedCluster.run { cluster in
             cluster.objects.faults.isUnreachable = fails
             try await cluster.operate("/drain", at: 0)
-            try await cluster.nodes.wait(60)
+            try await cluster.nodes.letTimePass(.seconds(60))
             let lags = try await cluster.status().lagMicroseconds > 0
 
             #expect(lags == fails)
@@ -219,7 +222,7 @@ import Testing
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<20)
             let time = try await cluster.mark()
-            try await cluster.nodes.wait(10)
+            try await cluster.waitUntilArchived()
             let segment = try #require(try cluster.keys(of: 0, ".segment").first)
             for key in try [segment] + cluster.keys(of: 0, ".definition") + cluster.keys(of: 1, ".definition") {
                 cluster.bucket.corrupt(key)

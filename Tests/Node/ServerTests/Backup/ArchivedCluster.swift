@@ -12,6 +12,7 @@ import Testing
 @testable import Archiving
 @testable import Backup
 @testable import NodeCore
+@testable import Storage
 
 /// Whole nodes with a continuous schedule, whose first backup has the rows 0 to 9 of `k.t`.
 struct ArchivedCluster: Sendable {
@@ -39,7 +40,9 @@ struct ArchivedCluster: Sendable {
                 schedule.retentionMicroseconds = schedule.everyMicroseconds
                 try await service.create(schedule, ifNotExists: false)
             }
-            try await nodes.wait(6)
+            try await cluster.waitForScheduledBackup(after: 0)
+            // A test with a long interval wants to begin before the next upload.
+            if intervalSeconds < 60 { try await cluster.waitUntilArchived() }
             try await body(cluster)
         }
     }
@@ -111,6 +114,33 @@ struct ArchivedCluster: Sendable {
     func backups() async throws -> [BackupManifest] { try await service { try await $0.list(url).backups } }
 
     func status() async throws -> ArchiveStatus { try #require(try await service { await $0.archiveStatuses().first }) }
+
+    /// Waits until every running node has uploaded all changes up to now.
+    func waitUntilArchived(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        let start = nodes.cluster.world.nowNanoseconds
+        try await nodes.cluster.waitUntil("all changes are archived", within: 60, sourceLocation: sourceLocation) {
+            for node in nodes.cluster.nodes where node.isUp {
+                let elapsed = Int64(nodes.cluster.world.nowNanoseconds - start) / 1_000
+                let statuses = try await node.perform { await $0.parts.backups.archiveStatuses() }
+                guard let status = statuses.first, status.lagMicroseconds < elapsed else { return false }
+            }
+            return true
+        }
+    }
+
+    /// Waits for the final uploads of a dropped schedule.
+    func waitUntilArchivingHasStopped(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await nodes.cluster.waitUntil("archiving has stopped", within: 60, sourceLocation: sourceLocation) {
+            nodes.cluster.nodes.allSatisfy { $0.running?.engine.shards[0].observer == nil }
+        }
+    }
+
+    /// The limit allows for two rounds of `ArchiveGapWatch`.
+    func waitForScheduledBackup(after time: Int64, sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await nodes.cluster.waitUntil("a scheduled backup is done", within: 70, sourceLocation: sourceLocation) {
+            try await service { try $0.schedules().first?.lastSuccessMicroseconds ?? 0 } > time
+        }
+    }
 
     func plan(_ scope: BackupScope, asOf time: Int64) async throws -> ArchivePlan {
         try await nodes[0].perform { node in

@@ -52,7 +52,7 @@ extension RestoringCluster {
     @Test func aBackupSurvivesTheNodeThatStartedIt() throws {
         try RestoringCluster.run(3) { test in
             let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 200 }
-            try await test.nodes.wait(2)
+            try await test.waitUntilUploading()
             test.nodes[0].kill()
             let outcome = try await test.outcome(job, at: 1)
             #expect(outcome.failure == nil && outcome.warnings.first?.contains("is down") == true)
@@ -71,11 +71,11 @@ extension RestoringCluster {
     @Test func aCancelledBackupStopsSending() throws {
         try RestoringCluster.run(3) { test in
             let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 20 }
-            try await test.nodes.wait(2)
-            #expect(test.bucket.openUploadCount > 0)
+            try await test.waitUntilUploading()
             try await test.service { try await $0.cancel(job) }
-            try await test.nodes.wait(3)
-            #expect(test.bucket.openUploadCount == 0)
+            try await test.nodes.cluster.waitUntil("the uploads are aborted", within: 3) {
+                test.bucket.openUploadCount == 0
+            }
             #expect(try await test.listed().isEmpty)
         }
     }
@@ -137,7 +137,8 @@ extension RestoringCluster {
                 schedule.retentionMicroseconds = 30_000_000
                 try await service.create(schedule, ifNotExists: false)
             }
-            try await test.nodes.wait(90)
+            // Four and a half periods of the schedule.
+            try await test.nodes.letTimePass(.seconds(90))
             #expect(try await test.listed().map(\.schedule) == [nil, "s", "s"])
             #expect(try await test.isIntact(manual))
             #expect(try await test.isIntact())
@@ -163,7 +164,7 @@ extension RestoringCluster {
     @Test func anOldBackupOfUnstreamedRangesWarnsAndReplacesNoOther() throws {
         try ArchivedCluster.run(everySeconds: 20) { cluster in
             let test = RestoringCluster(nodes: cluster.nodes)
-            try await test.nodes.wait(20)
+            try await cluster.waitForScheduledBackup(after: cluster.mark())
             var schedule = try await test.service { try $0.schedules()[0] }
             schedule.isContinuous = false
             let backups = try await test.listed()
@@ -184,7 +185,7 @@ extension RestoringCluster {
     @Test func verifyNamesCorruptDefinitionsAndFailsWithoutAnyCopy() throws {
         try ArchivedCluster.run(nodeCount: 2) { cluster in
             let test = RestoringCluster(nodes: cluster.nodes)
-            try await cluster.nodes.wait(10)
+            try await cluster.waitUntilArchived()
             let keys = try cluster.keys(of: 1, ".definition")
             for key in keys { test.bucket.corrupt(key) }
             let outcome = try await test.done(.verify)
@@ -236,7 +237,7 @@ extension RestoringCluster {
                 name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000)
             schedule.bytesPerSecond = 200
             try await test.service { [schedule] in try await $0.create(schedule, ifNotExists: false) }
-            try await test.nodes.wait(2)
+            try await test.waitUntilUploading()
             let job = try await test.service { try $0.jobs()[0] }
             #expect(job.state == .running)
             schedule.retentionMicroseconds = 1_000_000
@@ -244,7 +245,7 @@ extension RestoringCluster {
                 try await $0.dropSchedule("s", ifExists: false)
                 try await $0.create(schedule, ifNotExists: false)
             }
-            try await test.nodes.wait(70)
+            try await test.nodes.letTimePass(.seconds(70))
             let kept = try await test.listed().map(\.id)
             #expect(kept.count == 2 && kept.first == job.id)
         }
@@ -271,7 +272,7 @@ extension RestoringCluster {
             try await test.backUp()
             test.objects.faults.truncatedRead = 1
             let job = try await test.submit(.verify, .cluster)
-            try await test.nodes.wait(5)
+            try await test.nodes.letTimePass(.seconds(5))
             test.objects.faults.truncatedRead = 0
             #expect(try await test.outcome(job).message == "The backup is intact.")
             let key = try test.files(of: 0)[0]
@@ -319,9 +320,9 @@ extension RestoringCluster {
         try ArchivedCluster.run { cluster in
             let test = RestoringCluster(nodes: cluster.nodes)
             try await cluster.insert(10..<20)
-            try await test.nodes.wait(20)
+            try await cluster.waitUntilArchived()
             try await test.service { try await $0.dropSchedule("s", ifExists: false) }
-            try await test.nodes.wait(20)
+            try await cluster.waitUntilArchivingHasStopped()
             let (manual, segments) = (try await test.done(.backup).backup, try cluster.keys(of: 0, ".segment"))
             for key in test.bucket.keys where key.hasPrefix(folder) { test.bucket[key] = nil }
             #expect(try await test.done(.expire, manual).failure == nil)
@@ -370,9 +371,12 @@ extension RestoringCluster {
             let removal = try await test.submit(.expire, .cluster) { $0.backup = first }
             try await test.backUp()
             let later = try await test.submit(.verify, .cluster) { $0.bytesPerSecond = 5 }
-            try await test.nodes.wait(2)
+            // The later job could start now.
+            try await test.nodes.letTimePass(.seconds(2))
             try await test.service { try await $0.cancel(slow) }
-            try await test.nodes.wait(5)
+            try await test.nodes.cluster.waitUntil("the removal has ended and the later job has started", within: 10) {
+                try await test.service { try $0.job(removal).hasEnded && $0.job(later).state != .queued }
+            }
             let states = try await test.service { [try $0.job(removal).state, try $0.job(later).state] }
             #expect(states == [.succeeded, .running])
         }
@@ -393,7 +397,7 @@ extension RestoringCluster {
             let test = RestoringCluster(nodes: cluster.nodes)
             try await cluster.insert(10..<20)
             if isDropped { try await cluster.nodes.query("DROP KEYSPACE k") }
-            try await cluster.nodes.wait(30)
+            try await cluster.waitUntilArchived()
             #expect(try await test.isIntact())
             let keys = try (0...1).map { try #require(try cluster.keys(of: $0, ".segment").last) }
             test.bucket.corrupt(keys[0])

@@ -27,7 +27,7 @@ private struct StalledObjectService: ObjectService {
     @Test func tombstonesStayWhileTheDestinationIsOpened() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 5 }
-            try await test.nodes.wait(2)
+            try await test.waitUntilUploading()
             let held: [Bool] = try await test.nodes[0].perform { node in
                 let (parts, host) = (node.parts, node.parts.host)
                 let stalled = Host(
@@ -75,7 +75,7 @@ private struct StalledObjectService: ObjectService {
     @Test func aBackupWithoutItsScheduleTimeKeepsAnArchiveWhoseLogsAreNotListed() throws {
         try ArchivedCluster.run { cluster in
             try await cluster.service { try await $0.dropSchedule("s", ifExists: false) }
-            try await cluster.nodes.wait(20)
+            try await cluster.waitUntilArchivingHasStopped()
             let members = try await cluster.backups()[0].json.members
             let old = try BackupManifest(json: .object(members.filter { $0.name != "schedule_created_microseconds" }))
             try #require(old.scheduleCreatedMicroseconds == nil)
@@ -95,7 +95,8 @@ private struct StalledObjectService: ObjectService {
             let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
             network.cut(from: test.nodes[0].machine, to: test.nodes[2].machine)
             let job = try await test.submit(.backup, .cluster)
-            try await test.nodes.wait(2)
+            // The nodes that are reachable could capture now.
+            try await test.nodes.letTimePass(.seconds(2))
             #expect(parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
             #expect(try test.files(of: 1).isEmpty)
             network.healAll()
@@ -111,14 +112,16 @@ private struct StalledObjectService: ObjectService {
             let old = try await test.outcome(test.submit(.backup, .cluster) { $0.destination = other }).backup
             test.objects.intercept = { $0.key.hasPrefix("other/") ? .beforeEffect : nil }
             _ = try await test.submit(.expire, .cluster) { ($0.destination, $0.backup) = (other, old) }
-            try await test.nodes.wait(2)
+            // The removal starts, and keeps failing.
+            try await test.nodes.letTimePass(.seconds(2))
             let first = try await test.outcome(test.submit(.backup, .cluster)).backup
             let deleted = test.bucket.keys.filter { $0.hasPrefix("data/") }
             #expect(try await test.outcome(test.submit(.expire, .cluster) { $0.backup = first }).failure == nil)
             if resumesOtherRemoval {
                 test.nodes[0].kill()
                 try await test.nodes.restart(0)
-                try await test.nodes.wait(3)
+                // The restarted node resumes it.
+                try await test.nodes.letTimePass(.seconds(3))
             }
             try await test.backUp()
             // The store carries out requests that had timed out and were repeated.
@@ -136,9 +139,10 @@ private struct StalledObjectService: ObjectService {
             try await test.flush()
             try await test.nodes.kill(2)
             try await test.nodes.query("DELETE FROM k.t WHERE id = 5", at: 0, .quorum)
-            try await test.nodes.wait(300)
+            // The tombstone passes its grace period.
+            try await test.nodes.letTimePass(.seconds(300))
             try await test.nodes.restart(2)
-            try await test.nodes.wait(5)
+            try await test.nodes.letTimePass(.seconds(5))
             // Two nodes read the catalog only at their third try, which is slow.
             var failureCount = 0
             test.objects.intercept = { request in
@@ -150,10 +154,11 @@ private struct StalledObjectService: ObjectService {
                 return .beforeEffect
             }
             let job = try await test.submit(.backup, .cluster)
-            try await test.nodes.wait(2)
+            // The third node captures its files meanwhile.
+            try await test.nodes.letTimePass(.seconds(2))
             test.objects.faults = SimulatedObjects.Faults()
             if isRepaired { try await admin.operate("/repair", at: 0) }
-            try await test.nodes.wait(5)
+            try await test.nodes.letTimePass(.seconds(5))
             try await test.flush()
             for node in 0..<2 { try await admin.operate("/compact", ["keyspace": "k"], at: node) }
             #expect(try await test.outcome(job).failure == nil)

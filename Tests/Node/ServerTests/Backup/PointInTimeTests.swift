@@ -121,7 +121,8 @@ import Testing
             try await cluster.insert(12..<14)
             let request = cluster.request(asOf: try await cluster.mark())
             let id = try await cluster.service { try await $0.submit(request) }
-            try await cluster.nodes.wait(27)
+            // Until the restore has stopped waiting for the third log, and has made its plan.
+            try await cluster.nodes.letTimePass(.seconds(27))
             cluster.objects.faults.unreachableFrom = []
             if restartsDriver { try await cluster.nodes.restart(0) }
             let job = try await cluster.service { try await $0.wait(for: id) }
@@ -139,7 +140,7 @@ import Testing
     @Test func aTruncationCountsForANodeThatLostItsRecord() throws {
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<20)
-            try await cluster.nodes.wait(6)
+            try await cluster.waitUntilArchived()
             cluster.objects.faults.unreachableFrom = ["node3"]
             try await cluster.nodes.query("TRUNCATE k.t")
             try await cluster.nodes.restart(2)
@@ -179,7 +180,7 @@ import Testing
                 try await cluster.insert(id..<(id + 1))
             }
             let time = try await cluster.mark()
-            try await cluster.nodes.wait(6)
+            try await cluster.waitUntilArchived()
             cluster.bucket.requestCount = 0
             _ = try await cluster.plan(.keyspace("k"), asOf: time)
 
@@ -191,7 +192,8 @@ import Testing
 
     @Test func aLogDoesNotExpireBetweenTwoUploads() throws {
         try ArchivedCluster.run(everySeconds: 30, intervalSeconds: 500) { cluster in
-            try await cluster.nodes.wait(238)
+            // Until shortly before the second upload, which is due after half of the interval.
+            try await cluster.nodes.letTimePass(.seconds(242))
             try await cluster.insert(10..<12)
             let time = try await cluster.mark()
 
@@ -205,14 +207,15 @@ import Testing
             let time = try await cluster.mark()
             let schedule = try #require(try await cluster.service { try $0.schedules().first })
             try await cluster.service { try await $0.dropSchedule("s", ifExists: false) }
-            try await cluster.nodes.wait(6)
+            try await cluster.waitUntilArchivingHasStopped()
             let kept = try cluster.keys(of: 0, ".segment")
             try await cluster.service { try await $0.create(schedule, ifNotExists: false) }
-            try await cluster.nodes.wait(6)
+            try await cluster.waitForScheduledBackup(after: time)
             try await cluster.perform(BackupRequest(.backup, cluster.url))
             try await cluster.insert(12..<14)
             let expired = try await cluster.mark()
-            try await cluster.nodes.wait(460)
+            // Three periods of the schedule, so that the second backup passes its retention.
+            try await cluster.nodes.letTimePass(.seconds(460))
 
             #expect(try cluster.keys(of: 0, ".segment") == kept)
             #expect(try await cluster.values(asOf: time) == Array(0..<12))
@@ -226,13 +229,13 @@ import Testing
     @Test func theArchiveExpiresWithTheBackupsOfItsSchedule() throws {
         try ArchivedCluster.run(everySeconds: 150) { cluster in
             try await cluster.insert(10..<12)
-            try await cluster.nodes.wait(170)
+            try await cluster.nodes.letTimePass(.seconds(170))
             let old = try #require(try cluster.keys(of: 0, ".segment").first)
             try await cluster.insert(12..<14)
-            try await cluster.nodes.wait(150)
+            try await cluster.nodes.letTimePass(.seconds(150))
             try await cluster.insert(14..<16)
             let time = try await cluster.mark()
-            try await cluster.nodes.wait(140)
+            try await cluster.nodes.letTimePass(.seconds(140))
 
             #expect(cluster.bucket[old] == nil)
             try await cluster.service { try await $0.dropSchedule("s", ifExists: false) }

@@ -63,8 +63,9 @@ import Testing
             let (job, table) = try await test.beginSlowRestore()
             try await test.write("CREATE TABLE k.copy (id int PRIMARY KEY)")
             #expect(try await test.outcome(job).message.contains("k.copy already exists"))
-            try await test.nodes.wait(2)
-            #expect(try await !test.stores(table))
+            try await test.nodes.cluster.waitUntil("the staging table is removed", within: 10) {
+                try await !test.stores(table)
+            }
         }
     }
 
@@ -81,7 +82,7 @@ import Testing
             let rows = try await test.rows("k.t")
             try await test.expectEverywhere("k.copy", rows)
             try await test.nodes.restart(2)
-            try await test.nodes.wait(15)
+            try await test.nodes.cluster.waitUntilHealed()
             #expect(test.nodes[0].running?.parts.metadata.current?.missedRestores(of: try test.nodes.id(0)) == [])
             try await test.nodes.kill(1, 2)
             #expect(try await test.rows("k.copy") == rows)
@@ -153,7 +154,7 @@ import Testing
             try await test.nodes.kill(2)
             _ = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
             try await test.nodes.restart(2)
-            try await test.nodes.wait(10)
+            try await test.nodes.cluster.waitUntilHealed()
             #expect(test.nodes[2].logLines.contains { $0.contains("A table was restored while") })
             #expect(test.nodes[2].logLines.filter { $0.contains("An SSTable is corrupt") } == [])
         }
@@ -231,7 +232,7 @@ import Testing
             let (job, table) = try await test.beginSlowRestore()
             while try test.nodes[0].running?.parts.backups.job(job).hasEnded == false {
                 try await test.nodes[0].perform { try await $0.parts.engine.compact(table: table) }
-                try await test.nodes.wait(1)
+                try await test.nodes.letTimePass(.seconds(1))
             }
             try await test.expectEverywhere("k.copy", test.rows("k.t", at: order[0]))
         }

@@ -87,12 +87,13 @@ import Testing
             for index in 0..<3 { try await test.nodes.query("UPDATE k.n SET n = n + 1 WHERE id = 1", at: index, .all) }
             try await test.backUp()
             try await test.write("UPDATE k.n SET n = n + 100 WHERE id = 1")
-            try await test.nodes.wait(10)
+            // Half of the TTL.
+            try await test.nodes.letTimePass(.seconds(10))
             try #require(try await test.restore(.cluster) { $0.overwrites = true }.failure == nil)
             for index in 0..<3 { try await test.nodes.query("UPDATE k.n SET n = n + 10 WHERE id = 1", at: index, .all) }
             #expect(try await test.select("SELECT n FROM k.n") == [["33"]])
             #expect(try await test.select("SELECT v FROM k.t WHERE id = 99") == [["9"]])
-            try await test.nodes.wait(11)
+            try await test.nodes.letTimePass(.seconds(11))
             #expect(try await test.select("SELECT v FROM k.t WHERE id = 99").isEmpty)
         }
     }
@@ -154,21 +155,22 @@ import Testing
         try RestoringCluster.run(3, factor: 2, shardCount: 2) { test in
             try await test.write(
                 "CREATE BACKUP SCHEDULE s FOR KEYSPACE k TO 's3://bucket' WITH every = '24h' AND continuous = true")
-            try await test.nodes.wait(15)
+            let archive = ArchivedCluster(nodes: test.nodes, url: try BackupURL("s3://bucket"))
+            try await archive.waitForScheduledBackup(after: 0)
             for id in 20..<30 { try await test.write("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 77)") }
             let rows = try await test.rows("k.t")
             func pause() async throws -> Int64 {
-                try await test.nodes.wait(2)
+                try await test.nodes.letTimePass(.seconds(2))
                 let time = try await test.nodes[0].perform { $0.parts.host.time.wallMicroseconds }
-                try await test.nodes.wait(2)
+                try await test.nodes.letTimePass(.seconds(2))
                 return time
             }
             let before = try await pause()
             try await test.write("DROP TABLE k.t")
-            try await test.nodes.wait(25)
+            try await archive.waitUntilArchived()
             try #require(try await test.restore(RestoringCluster.table) { $0.asOfMicroseconds = before }.failure == nil)
             let after = try await pause()
-            try await test.nodes.wait(25)
+            try await archive.waitUntilArchived()
             let again = try await test.restore(RestoringCluster.table) {
                 ($0.asOfMicroseconds, $0.overwrites) = (after, true)
             }

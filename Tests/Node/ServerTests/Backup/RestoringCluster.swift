@@ -33,7 +33,7 @@ struct RestoringCluster: Sendable {
         try cluster.run { cluster in
             for node in cluster.nodes.prefix(running ?? count) { try await node.start() }
             let test = RestoringCluster(nodes: OperatedCluster(cluster: cluster))
-            try await test.nodes.wait(2)
+            try await cluster.waitUntilMembersAgree()
             if bucket == nil { try await test.fill(factor: factor) }
             try await body(test)
         }
@@ -79,7 +79,6 @@ struct RestoringCluster: Sendable {
 
     /// Reads at ONE through every node, each of which prefers its own replica.
     func expectEverywhere(_ table: String, _ expected: [[String]]) async throws {
-        try await nodes.wait(1)
         for index in nodes.cluster.nodes.indices where nodes[index].isUp {
             #expect(try await rows(table, at: index) == expected, "node \(index)")
         }
@@ -109,10 +108,18 @@ struct RestoringCluster: Sendable {
     func beginSlowRestore() async throws -> (job: UUID, table: UUID) {
         try await backUp()
         let job = try await submit(.restore, Self.table) { ($0.target, $0.bytesPerSecond) = (Self.copy, 200) }
-        while true {
-            try await nodes.wait(1)
-            let table = try #require(try nodes[0].running?.parts.metadata.current?.stagingTables().first).id
-            if try await stores(table) { return (job, table) }
+        var table: UUID?
+        try await nodes.cluster.waitUntil("a copy is loaded into the staging table", within: 300) {
+            table = try nodes[0].running?.parts.metadata.current?.stagingTables().first?.id
+            guard let table else { return false }
+            return try await stores(table)
+        }
+        return (job, try #require(table))
+    }
+
+    func waitUntilUploading(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await nodes.cluster.waitUntil("an upload is under way", within: 30, sourceLocation: sourceLocation) {
+            bucket.openUploadCount > 0
         }
     }
 

@@ -4,6 +4,7 @@ import Cluster
 import DataModel
 import Environment
 import NodeCore
+import NodeMetrics
 import Primitives
 import Query
 import SimulatedHost
@@ -14,6 +15,7 @@ import Testing
 /// `GET /history` on simulated clusters.
 @Suite struct ClusterHistoryTests {
     private static let path = "/data/metric-history"
+    private static let samplesPerSave = 12
 
     private struct History {
         let nodes: OperatedCluster
@@ -40,11 +42,16 @@ import Testing
         }
     }
 
+    /// Lets every node end `count` sampling intervals, and send the samples to its mirrors.
+    private static func letSamplesPass(_ count: Int, on nodes: OperatedCluster) async throws {
+        try await nodes.letTimePass(.seconds(count * Int(MetricHistory.sampleSeconds) + 1))
+    }
+
     @Test func anyNodeReportsTheRequestsAndEventsOfAll() throws {
         try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "2", shardCount: 2) { nodes in
             try await nodes.fill(at: 1, .all)
             try await nodes[2].start()
-            try await nodes.wait(15)
+            try await Self.letSamplesPass(3, on: nodes)
             for range in ["900", "3600", "86400"] {
                 let history = try await History(nodes, at: 2, [("range", range)])
                 #expect((0..<3).map { history.total("writes", of: $0) } == [0, OperatedCluster.rowCount, 0])
@@ -71,7 +78,7 @@ import Testing
             let text = "UPDATE k.t SET v = 1 WHERE id = 1 IF EXISTS" + String(repeating: " ", count: 8_000)
             client.send(client.queries(Array(repeating: text, count: 40)))
             let refused: Int = try await client.next(40).count { $0.error?.code == 0x1001 }
-            try await nodes.wait(6)
+            try await Self.letSamplesPass(1, on: nodes)
             #expect(refused > 0)
             #expect(try await History(nodes).total("failures", of: 0) == refused)
         }
@@ -89,7 +96,7 @@ import Testing
                 client.message(.batch, stream: 1) {
                     $0.writeBatch(.logged, statements: statements, options: QueryOptions(), version: client.version)
                 })
-            try await nodes.wait(6)
+            try await Self.letSamplesPass(1, on: nodes)
             let history = try await History(nodes)
             #expect(["writes", "conditional_writes"].map { history.total($0, of: 0) } == [0, 1])
         }
@@ -99,7 +106,7 @@ import Testing
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             for (path, value) in [("/binary/disable", 1), ("/binary/enable", 0)] {
                 try await nodes[0].command(.post, path, from: nodes.cluster.clients)
-                try await nodes.wait(6)
+                try await Self.letSamplesPass(1, on: nodes)
                 #expect(try await History(nodes).values("refuses_clients", of: 0).last == value)
             }
         }
@@ -109,11 +116,11 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: ["hinted_handoff_enabled": "true"]) {
             nodes in
             try await nodes.fill(at: 2, .all)
-            try await nodes.wait(6)
+            try await Self.letSamplesPass(1, on: nodes)
             try await nodes.kill(2)
             await #expect(throws: (any Error).self) { try await nodes.fill(.all) }
             try await nodes.fill(.quorum)
-            try await nodes.wait(16)
+            try await Self.letSamplesPass(6, on: nodes)
             let during = try await History(nodes, at: 1)
             #expect(during.node(2)["status"].plainText == "down")
             #expect(during.node(2)["age"].integerValue >= 30)
@@ -121,7 +128,7 @@ import Testing
             #expect(["unavailables", "timeouts", "failures"].map { during.total($0, of: 0) } == [1, 0, 0])
             #expect(during.total("hint_bytes", of: 0) > 0)
             try await nodes.restart(2)
-            try await nodes.wait(6)
+            try await Self.letSamplesPass(1, on: nodes)
             let after = try await History(nodes, at: 2)
             let times: [Int] = after.values("time", of: 2)
             #expect(zip(times, times.dropFirst()).contains { $1 - $0 >= 30 })
@@ -134,7 +141,7 @@ import Testing
     @Test(arguments: [-42, 42]) func aSkewedNodeIsReportedOnTheClockOfTheAskedOne(skewSeconds: Int) throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             nodes[2].machine.time.jump(byMicroseconds: Int64(skewSeconds) * 1_000_000)
-            try await nodes.wait(40)
+            try await Self.letSamplesPass(8, on: nodes)
             let history = try await History(nodes, [("range", "20")])
             let now: Int = history.json["now"].integerValue
             let times: [Int] = history.values("time", of: 2)
@@ -153,9 +160,10 @@ import Testing
             nodes[2].machine.suspend()
             let history = try await History(nodes)
             #expect((0..<3).map { history.node($0)["status"].plainText } == ["ok", "unsupported", "unresponsive"])
-            try await nodes.wait(20)
+            // The stall.
+            try await nodes.letTimePass(.seconds(20))
             nodes[2].machine.resume()
-            try await nodes.wait(10)
+            try await Self.letSamplesPass(2, on: nodes)
             #expect(try await History(nodes).events("stalled").count == 1)
         }
     }
@@ -163,7 +171,7 @@ import Testing
     @Test(arguments: [true, false]) func theFileSurvivesARestart(isClean: Bool) throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             try await nodes.fill(.one)
-            try await nodes.wait(isClean ? 6 : 66)
+            try await Self.letSamplesPass(isClean ? 1 : Self.samplesPerSave + 1, on: nodes)
             if isClean { await nodes[0].stop() } else { nodes[0].crash() }
             try await nodes.restart(0)
             let history = try await History(nodes)
@@ -178,7 +186,7 @@ import Testing
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             for (probability, count) in [(1.0, 1), (0, 1), (1, 2)] {
                 nodes[0].machine.disk.faults.failureProbability = probability
-                try await nodes.wait(11)
+                try await Self.letSamplesPass(2, on: nodes)
                 let lines = nodes[0].logLines.filter { $0.contains("Cannot read the free disk space") }
                 #expect(lines.count == count && lines.allSatisfy { $0.contains("Input/output error") })
             }
@@ -206,9 +214,9 @@ import Testing
             try await nodes.restart(0)
             disk.faults.failingPathPart = Self.path
             disk.faults.failureProbability = 1
-            try await nodes.wait(125)
+            try await Self.letSamplesPass(2 * Self.samplesPerSave + 1, on: nodes)
             try await nodes.fill(.one)
-            try await nodes.wait(6)
+            try await Self.letSamplesPass(1, on: nodes)
             #expect(try await History(nodes).total("writes", of: 0) == OperatedCluster.rowCount)
             for words in ["Cannot read the dashboard", "Cannot save the dashboard"] {
                 #expect(nodes[0].logLines.count { $0.contains(words) } == 1)

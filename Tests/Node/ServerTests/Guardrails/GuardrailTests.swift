@@ -213,6 +213,7 @@ import Testing
             let insert = try await ann.prepare(NodeFixture.insert)
             func outcomes(after name: String, _ value: String) async throws -> Set<String> {
                 try await cluster.set("data_disk_usage_" + name, value, at: 1)
+                // The node measures its disk, and gossip spreads the result.
                 try await cluster.clients.sleep(for: .seconds(25))
                 var all: Set<String> = []
                 for key in Int32(0)..<20 {
@@ -250,7 +251,10 @@ import Testing
             _ = try await ann.query(NodeFixture.insert, values: [Int32(7), String(repeating: "x", count: 2_000)])
             #expect(try await ann.outcome("SELECT id FROM k.c WHERE v = 'x'") == "ok")
             try await cluster.node.command(.work, "/flush", from: cluster.clients)
-            try await cluster.clients.sleep(for: .seconds(35))
+            try await cluster.waitUntil("the new SSTables are examined", within: 60) {
+                let counts = cluster.node.running?.parts.group.guardrails.counts
+                return counts?.warnings.count == 2 && counts?.failures.count == 2
+            }
             let counts = cluster.node.running?.parts.group.guardrails.counts
             #expect(counts?.warnings == ["partition_size": 1, "items_per_collection": 1])
             #expect(counts?.failures == ["partition_tombstones": 1, "collection_size": 1])

@@ -1,3 +1,5 @@
+import CQL
+import DataModel
 import Driver
 import Environment
 import NodeCore
@@ -18,10 +20,10 @@ import Testing
             _ = try await connection.query("CREATE TABLE k.t (id int PRIMARY KEY, v text)")
             for id in 0..<200 {
                 let value = String(repeating: "\(id * 7_919) ", count: 60)
-                _ = try await connection.query("INSERT INTO k.t (id, v) VALUES (\(id), '\(value)')")
+                _ = try await connection.query(
+                    "INSERT INTO k.t (id, v) VALUES (\(id), '\(value)')", options: QueryOptions(consistency: .all))
             }
             connection.close()
-            try await cluster.clients.sleep(for: .seconds(2))
             let broken: SimulatedNode = cluster.nodes[1]
             await broken.stop()
             let disk: SimulatedDisk = broken.machine.disk
@@ -38,10 +40,10 @@ import Testing
                     #expect(found.rows.count == 1, "row \(id)")
                 }
                 reader.close()
-                try await cluster.clients.sleep(for: .seconds(60))
+                try await cluster.waitUntil("the file is healed", within: 60) {
+                    try await broken.perform { $0.engine.health.setAside.isEmpty }
+                }
             }
-            let left: Int = try await broken.perform { $0.engine.health.setAside.count }
-            #expect(left == 0)
             #expect(broken.logLines.contains { $0.contains("Restored the data of a corrupt SSTable") })
         }
     }

@@ -53,6 +53,17 @@ import Testing
         try await node.perform { $0.engine.health.incompleteTables }
     }
 
+    private static func suggestsAcceptingLoss(_ node: SimulatedNode) async throws -> Bool {
+        let status = try await admin(node).get("/verify/status", [], as: Answer.self)
+        return status.json["damaged"].elements.first?["waits_for"].plainText.contains("--accept-loss") == true
+    }
+
+    private static func waitUntilHealingIsBlocked(on node: SimulatedNode, in cluster: SimulatedCluster) async throws {
+        try await cluster.waitUntil("healing waits for an operator", within: 60) {
+            try await suggestsAcceptingLoss(node)
+        }
+    }
+
     /// Runs an operation and returns why it has failed; nil if it has not.
     private static func failure(_ path: String, _ flag: String? = nil, on node: SimulatedNode) async -> String? {
         let query = [HTTPRequest.Parameter("keyspace", "k")] + (flag.map { [HTTPRequest.Parameter($0, "true")] } ?? [])
@@ -69,8 +80,8 @@ import Testing
             await IncompleteReplicaTests.lose(first[0], of: cluster.nodes[0])
             await IncompleteReplicaTests.lose(second[1], of: cluster.nodes[1])
             for node in cluster.nodes[0...1] { try await node.restart() }
-            try await cluster.clients.sleep(for: .seconds(40))
-            for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilHealed()
             for number in 0...1 {
                 #expect(try await cluster.rowIndices("SELECT id FROM k.t", on: number, at: .one).count == 40)
             }
@@ -84,7 +95,8 @@ import Testing
             for id in 1..<20 { try await cluster.rowIndices("INSERT INTO k.t (id) VALUES (\(id))", at: .one) }
             await IncompleteReplicaTests.lose(old[0], of: cluster.nodes[0])
             for node in cluster.nodes.reversed() { try await node.restart() }
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilHealed()
             #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 20)
         }
     }
@@ -96,12 +108,11 @@ import Testing
             await cluster.nodes[2].stop()
             await IncompleteReplicaTests.lose(paths[0], of: node)
             try await node.restart()
-            try await cluster.clients.sleep(for: .seconds(30))
+            try await IncompleteReplicaTests.waitUntilHealingIsBlocked(on: node, in: cluster)
             let down: String = cluster.nodes[2].address.hostText
             #expect(await IncompleteReplicaTests.failure("/scrub", on: node)?.contains("down: \(down)") == true)
             #expect(await IncompleteReplicaTests.failure("/snapshot", on: node)?.contains("k.t") == true)
-            let status = try await IncompleteReplicaTests.admin(node).get("/verify/status", [], as: Answer.self)
-            #expect(status.json["damaged"].elements.first?["waits_for"].plainText.contains("--accept-loss") == true)
+            #expect(try await IncompleteReplicaTests.suggestsAcceptingLoss(node))
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: node) == nil)
             #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty)
             #expect(try await cluster.rowIndices("SELECT id FROM k.t", at: .one).count == 20)
@@ -113,6 +124,7 @@ import Testing
             let paths: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
             for (path, node) in zip(paths, cluster.nodes) { await IncompleteReplicaTests.lose(path, of: node) }
             for node in cluster.nodes { try await node.restart() }
+            // Healing is attempted several times.
             try await cluster.clients.sleep(for: .seconds(40))
             for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node) == ["k.t"]) }
             let refusal: AdminClientError? = await #expect(throws: AdminClientError.self) {
@@ -120,13 +132,7 @@ import Testing
             }
             #expect("\(String(describing: refusal))".contains("has incomplete data"))
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[0]) == nil)
-            try await cluster.waitUntil("all replicas have healed", within: 30) {
-                for node in cluster.nodes where try await !IncompleteReplicaTests.incomplete(node).isEmpty {
-                    return false
-                }
-                return true
-            }
-            for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
+            try await cluster.waitUntilHealed()
         }
     }
 
@@ -139,6 +145,7 @@ import Testing
             _ = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
             for id in 1..<20 { try await cluster.rowIndices("DELETE FROM k.t WHERE id = \(id)") }
             let tombstones: [String] = try await IncompleteReplicaTests.flushed(0..<0, in: cluster)
+            // The grace period passes.
             try await cluster.clients.sleep(for: .seconds(5))
             #expect(await IncompleteReplicaTests.failure("/repair", on: cluster.nodes[0]) == nil)
             await IncompleteReplicaTests.lose(tombstones[2], of: cluster.nodes[2])
@@ -150,7 +157,8 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(100))
             try await cluster.rowIndices("ALTER TABLE k.t WITH \(option)")
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilHealed()
             #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 1)
         }
     }
@@ -163,15 +171,17 @@ import Testing
             let rows: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
             try await cluster.rowIndices("DELETE FROM k.t WHERE id = 99")
             let tombstones: [String] = try await IncompleteReplicaTests.flushed(0..<0, in: cluster)
+            // The grace period passes.
             try await cluster.clients.sleep(for: .seconds(5))
             #expect(await IncompleteReplicaTests.failure("/repair", on: cluster.nodes[0]) == nil)
             await IncompleteReplicaTests.lose(tombstones[0], of: cluster.nodes[0])
             await IncompleteReplicaTests.lose(rows[1], of: cluster.nodes[1])
             try await cluster.nodes[1].restart()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await IncompleteReplicaTests.waitUntilHealingIsBlocked(on: cluster.nodes[1], in: cluster)
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[1]) == nil)
             try await cluster.nodes[0].restart()
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilHealed()
             #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 20)
         }
     }
@@ -194,7 +204,8 @@ import Testing
             #expect(try await IncompleteReplicaTests.incomplete(node).contains("k.c"))
             try await cluster.rowIndices(add, at: .quorum)
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(40))
+            try await cluster.waitUntilMembersAgree()
+            try await cluster.waitUntilHealed()
             try await cluster.rowIndices(add)
             #expect(
                 try await cluster.rowIndices("SELECT id FROM k.c WHERE id = 1 AND n = 22 ALLOW FILTERING").count == 1)
@@ -210,7 +221,7 @@ import Testing
             try await cluster.rowIndices("DROP TABLE k.r")
             try await cluster.rowIndices(create)
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.waitUntilMembersAgree()
             try await cluster.rowIndices("INSERT INTO k.r (id) VALUES (2)")
             // Users can neither remove nor raise the incarnation.
             try await cluster.rowIndices(

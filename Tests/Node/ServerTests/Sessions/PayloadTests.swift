@@ -50,7 +50,7 @@ import Testing
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(min(nodeCount, 2))}"
             )
             _ = try await client.query(NodeFixture.table)
-            try await cluster.clients.sleep(for: .seconds(1))
+            try await cluster.waitUntilMembersAgree()
             let (insert, select) = (
                 try await client.prepare(NodeFixture.insert), try await client.prepare(NodeFixture.select)
             )

@@ -2,8 +2,10 @@ import Cluster
 import Coordination
 import DataModel
 import Driver
+import Environment
 import NodeCore
 import Primitives
+import SimulatedHost
 import Simulation
 import Storage
 import Testing
@@ -11,11 +13,11 @@ import Views
 
 /// The view `k.by_v` of `k.t`, and ways to make views differ without any node noticing.
 extension OperatedCluster {
-    func createView() async throws {
+    func createView(awaitsBuild: Bool = true) async throws {
         try await query(
             "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.t WHERE id IS NOT NULL AND v IS NOT NULL "
                 + "PRIMARY KEY (v, id) WITH read_repair = 'NONE'")
-        try await wait(1)
+        if awaitsBuild { try await waitUntilViewsAreBuilt() }
     }
 
     /// Writes rows whose view rows are spread over the ring.
@@ -29,6 +31,45 @@ extension OperatedCluster {
 
     func viewStatus(at index: Int = 0) async throws -> ViewStatus {
         try #require(try await self[index].perform { await $0.parts.views.statuses() }.first)
+    }
+
+    var nowMicroseconds: Int64 { self[0].machine.host.time.wallMicroseconds }
+
+    func waitUntilViewsAreBuilt(within seconds: Int = 60, sourceLocation: SourceLocation = #_sourceLocation)
+        async throws
+    {
+        try await waitForViews("are built", within: seconds, sourceLocation) { $0.build.isBuilt }
+    }
+
+    func waitUntilViewUpdatesAreDelivered(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await waitForViews("have all their updates", within: 30, sourceLocation) { $0.backlogByteCount == 0 }
+    }
+
+    /// Waits until no build, update or check is outstanding, so that none repairs what a test does next.
+    func waitUntilViewsAreIdle(sourceLocation: SourceLocation = #_sourceLocation) async throws {
+        try await waitForViews("are idle", within: 60, sourceLocation) { $0.isIdle }
+    }
+
+    /// Waits until a complete check has ended after `time`, and no other one is due.
+    func waitUntilViewsAreChecked(
+        since time: Int64, within seconds: Int = 40, sourceLocation: SourceLocation = #_sourceLocation
+    ) async throws {
+        try await waitForViews("are checked", within: seconds, sourceLocation) {
+            $0.isIdle && $0.checkedAtMicroseconds ?? 0 > time
+        }
+    }
+
+    /// Waits until every running node has views, all of which meet `condition`.
+    private func waitForViews(
+        _ goal: String, within seconds: Int, _ sourceLocation: SourceLocation, _ condition: (ViewStatus) -> Bool
+    ) async throws {
+        try await cluster.waitUntil("the views \(goal)", within: seconds, sourceLocation: sourceLocation) {
+            for node in cluster.nodes where node.isUp {
+                let statuses = try await node.perform { await $0.parts.views.statuses() }
+                if statuses.isEmpty || !statuses.allSatisfy(condition) { return false }
+            }
+            return true
+        }
     }
 
     func checkView(_ name: String = "by_v") async throws -> Int {
@@ -72,4 +113,8 @@ extension OperatedCluster {
             try await self[index].perform { try await $0.parts.coordination.truncation.truncateForSource(id) }
         }
     }
+}
+
+extension ViewStatus {
+    fileprivate var isIdle: Bool { build.isBuilt && backlogByteCount == 0 && checkState == "idle" }
 }

@@ -27,7 +27,7 @@ import Testing
                 "CREATE TABLE k.r (p int, c decimal, v text, w int, s set<int>, PRIMARY KEY (p, c))",
                 "CREATE MATERIALIZED VIEW k.keyed AS SELECT * \(keys) AND v IS NOT NULL PRIMARY KEY (v, c, p)",
                 "CREATE MATERIALIZED VIEW k.part AS SELECT p, c, w \(keys) PRIMARY KEY (c, p)")
-            try await nodes.wait(1)
+            try await nodes.waitUntilViewsAreBuilt()
             var random = SeededGenerator(seed: seed)
             for round in 0..<12 {
                 for _ in 0..<30 { try await nodes.query(Self.write(&random), at: 0, .all) }
@@ -35,7 +35,8 @@ import Testing
                 try await nodes.loseRows(of: ["r", "keyed", "r", "part"][round % 4], on: victims)
                 try await nodes.setViewUpdates(round % 3 > 0, of: "r", on: victims)
                 for _ in 0..<15 { try await nodes.query(Self.write(&random), at: 0, .all) }
-                try await nodes.wait(3)
+                // The values with the short TTL expire.
+                try await nodes.letTimePass(.seconds(3))
                 // The base rows that the first check repairs also update the second view.
                 for (view, columns) in [("part", "p, c, w"), ("keyed", "p, c, v, w, s")] {
                     _ = try await nodes.checkView(view)

@@ -15,15 +15,18 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "2", shardCount: 2) { nodes in
             try await nodes.spread(count)
             for _ in 0..<2 {
-                try await nodes.createView()
+                try await nodes.createView(awaitsBuild: false)
+                try await nodes.cluster.waitUntil("all nodes report success", within: 1) {
+                    try await nodes.cluster.execute(statuses) == ["'SUCCESS'", "'SUCCESS'", "'SUCCESS'"]
+                }
                 #expect(try await nodes.cluster.execute(built) == ["'by_v'"])
-                #expect(try await nodes.cluster.execute(statuses) == ["'SUCCESS'", "'SUCCESS'", "'SUCCESS'"])
                 #expect(try await nodes.checkView() == 0)
                 try await nodes.expectViewMatches(rowCount: count)
                 try await nodes.query("DROP MATERIALIZED VIEW k.by_v")
                 #expect(try await nodes.cluster.execute(built) == [])
-                try await nodes.wait(1)
-                #expect(try await nodes.cluster.execute(statuses) == [])
+                try await nodes.cluster.waitUntil("the status rows are deleted", within: 2) {
+                    try await nodes.cluster.execute(statuses) == []
+                }
             }
         }
     }
@@ -35,7 +38,8 @@ import Testing
             try await nodes.query(
                 "CREATE MATERIALIZED VIEW k.by_id AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
                     + "PRIMARY KEY (id, p)")
-            try await nodes.wait(25)
+            // Until the throttled build has saved its first page.
+            try await nodes.letTimePass(.seconds(25))
             #expect(try await nodes.cluster.execute(built) == [])
             #expect(try await nodes.cluster.execute(statuses, .one) == ["'STARTED'"])
             let progress = "SELECT keys_built FROM system.view_builds_in_progress"
@@ -43,7 +47,7 @@ import Testing
             nodes[0].crash()
             try await nodes.restart(0)
             #expect(try await nodes.cluster.execute(progress) == ["256"])
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreBuilt()
             #expect(try await nodes.cluster.execute(progress) == [])
             #expect(try await nodes.viewStatus().build.rowCount == 600)
             #expect(try await nodes.count("k.by_id", .one) == 600)
@@ -53,9 +57,11 @@ import Testing
     @Test func aViewIsCompleteOnceItCountsAsBuiltAlthoughANodeJoinedMeanwhile() throws {
         try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: slow) { nodes in
             try await nodes.spread(600)
-            try await nodes.createView()
+            try await nodes.createView(awaitsBuild: false)
             try await nodes[1].start()
-            for _ in 0..<120 where try await !nodes.viewStatus().build.isBuilt { try await nodes.wait(1) }
+            try await nodes.cluster.waitUntil("the view counts as built", within: 120) {
+                try await nodes.viewStatus().build.isBuilt
+            }
             #expect(try await nodes.viewStatus().checkedAtMicroseconds != nil)
             try await nodes.expectViewMatches(rowCount: 600)
         }
@@ -74,14 +80,16 @@ import Testing
             try await nodes.query(
                 "CREATE MATERIALIZED VIEW k.by_id AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
                     + "PRIMARY KEY (id, p)")
-            try await nodes.wait(2)
-            try #require(try await nodes.viewStatus().build.isBuilt)
+            try await nodes.cluster.waitUntil("the first node has built its part", within: 5) {
+                try await nodes.viewStatus().build.isBuilt
+            }
             _ = try await nodes.ring(at: 1) { try await $0.end(of: try await $0.decommission(isForced: true)) }
-            try await nodes.wait(1)
+            try await nodes.letTimePass(.seconds(1))
             try #require(try await nodes.count("k.by_id", .one) < 1_800)
             #expect(try await nodes.cluster.execute(built) == [])
-            try await nodes.wait(200)
-            #expect(try await nodes.cluster.execute(built) == ["'by_id'"])
+            try await nodes.cluster.waitUntil("the view counts as built", within: 300) {
+                try await nodes.cluster.execute(built) == ["'by_id'"]
+            }
             #expect(try await nodes.count("k.by_id", .one) == 1_800)
         }
     }
@@ -103,11 +111,11 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "1") { nodes in
             try await nodes.spread(60)
             try await nodes.kill(2)
-            try await nodes.createView()
-            try await nodes.wait(10)
+            try await nodes.createView(awaitsBuild: false)
+            try await nodes.letTimePass(.seconds(10))
             #expect(try await nodes.cluster.execute(built) == [])
             try await nodes.restart(2)
-            try await nodes.wait(20)
+            try await nodes.waitUntilViewsAreBuilt()
             #expect(try await nodes.cluster.execute(built) == ["'by_v'"])
             try await nodes.expectViewMatches(rowCount: 60)
         }
@@ -121,7 +129,7 @@ import Testing
             try await test.backUp()
             try await test.nodes.query("DROP KEYSPACE k")
             try #require(try await test.restore(.cluster).failure == nil)
-            try await test.nodes.wait(1)
+            try await test.nodes.waitUntilViewsAreBuilt()
             #expect(try await test.nodes.cluster.execute(built) == ["'by_c'"])
             #expect(try await test.nodes.count("k.by_c", .quorum) == 45)
         }
@@ -134,7 +142,7 @@ import Testing
             try await nodes.spread()
             try await nodes.restart(2)
             try await nodes.createView()
-            try await nodes.wait(10)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.expectViewMatches()
         }
     }

@@ -29,7 +29,7 @@ import Testing
     @Test(arguments: ["1", "2", "3", "5"]) func lostUpdatesAreFixedAndThenNoLeafDiffers(replication: String) throws {
         try run(replication: replication) { nodes in
             try await nodes.spread(offset: 500)
-            try await nodes.wait(1)
+            try await nodes.waitUntilViewUpdatesAreDelivered()
             try await nodes.setViewUpdates(false, on: [0, 1, 2])
             try await nodes.spread(10)
             #expect(try await nodes.checkView() == 20)
@@ -43,11 +43,11 @@ import Testing
 
     @Test func aKeyThatReturnsAtOneTimestampReachesTheView() throws {
         try run { nodes in
-            try await nodes.wait(60)
+            try await nodes.waitUntilViewsAreIdle()
             for (value, ttl) in [(1, 1_000), (2, 2_000), (1, 3_000)] {
                 try await nodes.query("UPDATE k.t USING TIMESTAMP 5 AND TTL \(ttl) SET v = \(value) WHERE id = 1")
             }
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.expectViewMatches(rowCount: 1)
         }
     }
@@ -70,7 +70,7 @@ import Testing
             #expect(try await nodes.checkView() == 1)
             try await nodes.expectViewMatches(rowCount: 0)
             try await nodes.query(write, at: 0, .all)
-            try await nodes.wait(25)
+            try await nodes.waitUntilViewsAreChecked(since: nodes.nowMicroseconds)
             try await nodes.expectViewMatches(rowCount: 1)
         }
     }
@@ -88,14 +88,14 @@ import Testing
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT id, v, x FROM k.lost WHERE id IS NOT NULL "
                     + "AND v IS NOT NULL PRIMARY KEY (\(key))",
                 "UPDATE k.lost USING TIMESTAMP 10 SET \(lost) WHERE id = 1")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.loseRows(of: "lost", on: [0])
             #expect(try await nodes.checkView() == 1)
             try await nodes.query("UPDATE k.lost USING TIMESTAMP 10 SET \(restored) WHERE id = 1")
             // Between two of the checks that follow an override.
-            try await nodes.wait(120)
+            try await nodes.letTimePass(.seconds(120))
             try await nodes.query("UPDATE k.lost SET \(new) WHERE id = 1")
-            try await nodes.wait(10)
+            try await nodes.letTimePass(.seconds(10))
             #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == expected)
         }
     }
@@ -105,23 +105,24 @@ import Testing
         try run(settings: ["continuous_repair_window": "1m"]) { nodes in
             try await nodes.spread(all, .all)
             try await nodes.loseRows(of: "by_v", on: [0, 1, 2])
-            try await nodes.wait(70)
+            // No check starts without a cause.
+            try await nodes.letTimePass(.seconds(70))
             #expect(try await nodes.count("k.by_v", .all) == 0)
+            let start = nodes.nowMicroseconds
             switch cause {
             case "restart": try await nodes.restart(2)
             case "join": try await nodes[3].start()
             case "healing": try await nodes.loseFiles(of: 1)
             case "split":
                 nodes.cluster.world.network.split([nodes[2].machine], from: [nodes[0].machine, nodes[1].machine])
-                try await nodes.wait(30)
+                try await nodes.letTimePass(.seconds(30))
                 nodes.cluster.world.network.healAll()
             default:
                 let setting = [("name", "continuous_repair"), ("value", "true")]
                 try await nodes[1].command(.post, "/settings", setting, from: nodes.cluster.clients)
             }
-            try await nodes.wait(25)
+            try await nodes.waitUntilViewsAreChecked(since: start)
             try await nodes.expectViewMatches()
-            #expect(try await nodes.viewStatus(at: 1).checkState == "idle")
         }
     }
 
@@ -133,12 +134,15 @@ import Testing
             try await nodes.kill(1)
             // Writes to the base partitions of the node that is down fail.
             for id in 0..<40 { try? await nodes.query("INSERT INTO k.t (id, v) VALUES (\(id), \(id + 100))") }
-            try await nodes.wait(60)
+            // The hint window closes.
+            try await nodes.letTimePass(.seconds(60))
             for id in 0..<40 { try? await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
+            let restart = nodes.nowMicroseconds
             try await nodes.restart(1)
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreChecked(since: restart)
             try await nodes[0].command(.post, "/hints/resume", from: nodes.cluster.clients)
-            try await nodes.wait(30)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
+            try await nodes.waitUntilViewsAreIdle()
             #expect(try await nodes.viewStatus().fixedRowCount > 0)
             try await nodes.expectViewMatches(rowCount: 0)
         }
@@ -151,7 +155,10 @@ import Testing
                 try await nodes.query(
                     "UPDATE k.t SET \(column) = '\(String(repeating: "x", count: count))' WHERE id = 1")
             }
-            try await nodes.createView()
+            try await nodes.createView(awaitsBuild: false)
+            try await nodes.cluster.waitUntil("the build has read the row", within: 30) {
+                try await nodes.viewStatus().build.share == 1
+            }
             let failure = await #expect(throws: (any Error).self) { try await nodes.checkView() }
             #expect(String(describing: failure).contains("commitlog_segment_size"))
         }
@@ -175,7 +182,7 @@ import Testing
                     return after
                 }
             }
-            try await nodes.wait(15)
+            try await nodes.waitUntilViewsAreChecked(since: nodes.nowMicroseconds)
             try await nodes.expectViewMatches()
             #expect(try await nodes.viewStatus(at: 1).failure == nil)
         }
@@ -189,7 +196,7 @@ import Testing
             var seconds = 0
             while try await nodes.viewStatus().checkedAtMicroseconds == nil, seconds < 200 {
                 try await nodes.spread(10, offset: seconds % 3)
-                try await nodes.wait(1)
+                try await nodes.letTimePass(.seconds(1))
                 seconds += 1
             }
             #expect((10..<200).contains(seconds))
@@ -218,7 +225,7 @@ import Testing
             try await nodes.spread(all, .all)
             let missing = all - (try await nodes.count("k.by_v", .all))
             #expect(missing > 0)
-            try await nodes.wait(70)
+            try await nodes.waitUntilViewsAreChecked(since: nodes.nowMicroseconds, within: 70)
             try await nodes.expectViewMatches()
             #expect(try await nodes.viewStatus().fixedRowCount == missing)
         }
@@ -249,14 +256,15 @@ import Testing
                     + "PRIMARY KEY (v, id)")
             let first = "INSERT INTO k.late (id, v, x) VALUES (1, 1, 7) USING TIMESTAMP 1"
             try await nodes.query(first, "UPDATE k.late SET v = 2, x = null WHERE id = 1")
-            try await nodes.wait(50)
+            // The row is hidden late in the grace period, which then ends.
+            try await nodes.letTimePass(.seconds(50))
             try await nodes.query(first)
-            try await nodes.wait(15)
+            try await nodes.letTimePass(.seconds(15))
             for path in ["/flush", "/compact"] {
                 try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
             }
             try await nodes.query("UPDATE k.late SET v = 1 WHERE id = 1")
-            try await nodes.wait(10)
+            try await nodes.waitUntilViewsAreIdle()
             #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
         }
     }
@@ -270,7 +278,8 @@ import Testing
                 "INSERT INTO k.late (id, v) VALUES (1, 1) USING TIMESTAMP 10",
                 "UPDATE k.late USING TIMESTAMP 30 SET x = 7 WHERE id = 1",
                 "DELETE FROM k.late USING TIMESTAMP 20 WHERE id = 1", "DELETE FROM k.late WHERE id = 1")
-            try await nodes.wait(30)
+            // The grace period passes.
+            try await nodes.letTimePass(.seconds(30))
             for path in ["/flush", "/compact"] {
                 try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
             }
@@ -285,12 +294,12 @@ import Testing
                 "CREATE TABLE k.prices (id int, c decimal, v int, x int, PRIMARY KEY (id, c))",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
                     + "AND v IS NOT NULL PRIMARY KEY (\(key))")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.query(
                 "INSERT INTO k.prices (id, c, v) VALUES (1, 1.5, 7) USING TIMESTAMP 10",
                 "UPDATE k.prices USING TIMESTAMP 20 SET x = 1 WHERE id = 1 AND c = 1.50",
                 "UPDATE k.prices USING TIMESTAMP 30 SET x = 2 WHERE id = 1 AND c = 1.5")
-            try await nodes.wait(10)
+            try await nodes.waitUntilViewsAreIdle()
             #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
         }
     }
@@ -301,7 +310,7 @@ import Testing
                 "CREATE TABLE k.prices (id int PRIMARY KEY, v decimal, x int)",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND v IS NOT NULL "
                     + "PRIMARY KEY (id, v)")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.query(
                 "UPDATE k.prices USING TIMESTAMP 10 SET v = 1.50 WHERE id = 1",
                 "UPDATE k.prices USING TIMESTAMP 100 SET x = 1 WHERE id = 1",
@@ -316,7 +325,7 @@ import Testing
                 "CREATE TABLE k.prices (id int, c decimal, v int, x int, PRIMARY KEY (id, c))",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
                     + "PRIMARY KEY (id, c)")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.query(
                 "DELETE x FROM k.prices USING TIMESTAMP 90 WHERE id = 1 AND c = 1.50",
                 "UPDATE k.prices USING TIMESTAMP 10 SET v = 1 WHERE id = 1 AND c = 1.50",
@@ -333,7 +342,7 @@ import Testing
                 "CREATE TABLE k.prices (id int, c decimal, x int, PRIMARY KEY (id, c))",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
                     + "PRIMARY KEY (c, id)")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.query(
                 "INSERT INTO k.prices (id, c) VALUES (1, 1.50) USING TIMESTAMP 10",
                 "DELETE x FROM k.prices USING TIMESTAMP 30 WHERE id = 1 AND c = 1.50",
@@ -350,7 +359,7 @@ import Testing
                 "CREATE TABLE k.exact (id \(type) PRIMARY KEY, v int)",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.exact WHERE id IS NOT NULL AND v IS NOT NULL "
                     + "PRIMARY KEY (v, id)", "INSERT INTO k.exact (id, v) VALUES (\(key), 7)")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             try await nodes.loseRows(of: "by_v", on: [0])
             #expect(try await nodes.checkView() == 1)
             #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
@@ -364,14 +373,18 @@ import Testing
                 "CREATE TABLE k.exact (id tuple<int, int, int> PRIMARY KEY, v int)",
                 "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.exact WHERE id IS NOT NULL AND v IS NOT NULL "
                     + "PRIMARY KEY (v, id)")
-            try await nodes.wait(30)
+            try await nodes.waitUntilViewsAreIdle()
             for id in 0..<40 { try await nodes.query("INSERT INTO k.exact (id, v) VALUES ((\(id), 2), \(id))") }
             for index in 0..<2 {
                 await nodes[index].stop()
                 nodes[index].configuration.formats = .newest
                 try await nodes.restart(index)
             }
-            try await nodes.wait(300)
+            try await nodes.cluster.waitUntil("a check has fixed the keys", within: 300) {
+                try await nodes.viewStatus().fixedRowCount >= 40
+            }
+            try await nodes.waitUntilViewsAreIdle()
+            #expect(try await nodes.checkView() == 0)
             #expect(try await nodes.viewStatus().fixedRowCount == 40)
             #expect(try await nodes.count("k.by_v", .one) == 40)
         }

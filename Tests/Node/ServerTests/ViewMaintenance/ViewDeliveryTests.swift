@@ -14,7 +14,7 @@ import Testing
             "CREATE TABLE k.wide (p int, id int, v int, x text, PRIMARY KEY (p, id)) \(baseOptions)",
             "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
                 + "AND v IS NOT NULL PRIMARY KEY (v, p, id)")
-        try await nodes.wait(10)
+        try await nodes.waitUntilViewsAreIdle()
         for node in nodes.cluster.nodes { try await node.perform { await $0.parts.views.stopBackgroundWork() } }
     }
 
@@ -41,9 +41,10 @@ import Testing
             nodes[0].kill()
             nodes[1].kill()
             try await nodes.restart(1, 0)
-            try await nodes.wait(20)
+            try await nodes.cluster.waitUntil("the update is replayed", within: 30) {
+                try await nodes.cluster.execute("SELECT count(*) FROM system.view_updates") == ["0"]
+            }
             #expect(try await nodes.cluster.execute("SELECT id FROM k.by_v WHERE v = \(value)") == ["\(id)"])
-            #expect(try await nodes.cluster.execute("SELECT count(*) FROM system.view_updates") == ["0"])
         }
     }
 
@@ -58,7 +59,7 @@ import Testing
             if isFlushed { try await nodes[0].command(.work, "/flush", [], from: nodes.cluster.clients) }
             #expect(try await nodes.count("k.by_v", .one) == 1_000)
             try await nodes.query("DELETE FROM k.wide USING TIMESTAMP 8 WHERE p = 1")
-            try await nodes.wait(3)
+            try await nodes.waitUntilViewUpdatesAreDelivered()
             #expect(try await nodes.count("k.by_v", .one) == 100)
             #expect(try await nodes.cluster.execute("SELECT count(*) FROM system.view_updates") == ["0"])
         }
@@ -70,7 +71,8 @@ import Testing
             try await nodes.query(
                 "INSERT INTO k.wide (p, id, v, x) VALUES (1, 1, 1, 'deleted')",
                 "UPDATE k.wide SET v = 2 WHERE p = 1 AND id = 1", "DELETE FROM k.wide WHERE p = 1")
-            try await nodes.wait(5)
+            // The grace period passes.
+            try await nodes.letTimePass(.seconds(5))
             for path in ["/flush", "/compact"] {
                 try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
             }
@@ -96,7 +98,7 @@ import Testing
             try await nodes.query(update(0..<1))
             await #expect(throws: (any Error).self) { try await nodes.query(delete + ">= 0") }
             nodes[1].machine.resume()
-            try await nodes.wait(10)
+            try await nodes.waitUntilViewUpdatesAreDelivered()
             try await nodes.query(delete + ">= 0")
         }
     }
@@ -111,7 +113,7 @@ import Testing
             try await nodes.query(update + "(\((0..<rowCount).map(String.init).joined(separator: ", ")))")
             await #expect(throws: (any Error).self) { try await nodes.query(update + "(-1)") }
             nodes[1].machine.resume()
-            try await nodes.wait(10)
+            try await nodes.waitUntilViewUpdatesAreDelivered()
             try await nodes.query(update + "(-2)")
             #expect(try await nodes.count("k.wide", .one) == rowCount + 1)
         }
