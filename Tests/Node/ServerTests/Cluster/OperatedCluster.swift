@@ -48,8 +48,6 @@ struct OperatedCluster: Sendable {
 
     subscript(index: Int) -> SimulatedNode { cluster.nodes[index] }
 
-    func wait(_ seconds: Int) async throws { try await cluster.clients.sleep(for: .seconds(seconds)) }
-
     /// See `SimulatedCluster.letTimePass`.
     func letTimePass(_ duration: Duration) async throws { try await cluster.letTimePass(duration) }
 
