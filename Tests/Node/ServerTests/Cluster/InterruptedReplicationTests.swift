@@ -30,6 +30,7 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(0)
             try await nodes.loseFiles(of: 1)
+            // The change must not hand over while the old replica is down.
             try await nodes.letTimePass(.seconds(3))
             try await nodes.restart(0)
             try await expectAllRows(nodes)
@@ -49,6 +50,7 @@ import Testing
             try await nodes.throttle(to: 0)
             try await nodes.letTimePass(.seconds(20))
             try await nodes.kill(0)
+            // The change must not hand over while the old replica is down.
             try await nodes.letTimePass(.seconds(15))
             #expect(nodes[1].running?.parts.metadata.current?.changes.map(\.handedOver.isEmpty) == [true])
             try await nodes.restart(0, 1)
@@ -121,7 +123,7 @@ import Testing
             try await nodes.settle()
             try await nodes.letCleanupRun()
             if isOldReplicaLost { try await nodes.replace(1, by: 3) } else { try await nodes.restart(1) }
-            try await nodes.letTimePass(.seconds(3))
+            try await nodes.cluster.waitUntilMembersAgree()
             try await nodes.ring(at: isOldReplicaLost ? 3 : 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             try await expectAllRows(nodes)
         }

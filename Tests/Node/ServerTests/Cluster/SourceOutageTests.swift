@@ -44,6 +44,7 @@ import Testing
             try await nodes.alter("'east': 1")
             try await nodes.letTimePass(.seconds(1))
             try await nodes.kill(2)
+            // The change must not begin during the outage.
             try await nodes.letTimePass(.seconds(15))
             try await nodes.restart(2, 3)
             try await nodes.settle()
