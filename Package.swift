@@ -84,7 +84,7 @@ let groups: [String: [String]] = [
     "Tools": [
         "Shell", "ShellConsole", "LoadGeneration", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet",
     ],
-    "Testing": ["Simulation", "ReferenceModel", "Differential", "Oracle", "martlet-simulate"],
+    "Testing": ["Simulation", "ReferenceModel", "Differential", "Oracle", "TestSupport", "martlet-simulate"],
 ]
 
 /// The folder of a target below Sources or Tests. Tests are in the group of what they test.
@@ -311,14 +311,17 @@ let layers: [Target] = [
 ]
 
 let testTargets: [Target] = [
+    // What several test targets share: the number of seeds and cases in a run, and waits for a condition.
+    tests("TestSupport", imports: ["SimulatedHost"]),
     tests("PrimitivesTests", imports: ["Primitives"]),
     tests("YAMLTests", imports: ["YAML"]),
     tests(
         "EnvironmentTests",
-        imports: ["Environment", "SystemHost", "SimulatedHost", "Primitives", "CSystemCalls"]),
+        imports: ["TestSupport", "Environment", "SystemHost", "SimulatedHost", "Primitives", "CSystemCalls"]),
     tests("DataModelTests", imports: ["DataModel", "Primitives", "CVectors"]),
     tests("CQLTests", imports: ["CQL", "DataModel", "Primitives"]),
-    tests("StorageTests", imports: ["Storage", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+    tests(
+        "StorageTests", imports: ["TestSupport", "Storage", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
         "CassandraFilesTests",
         imports: [
@@ -329,29 +332,30 @@ let testTargets: [Target] = [
     tests(
         "SSTableToolsTests",
         imports: [
-            "CassandraFilesTests", "SSTableTools", "CassandraFiles", "Storage", "SimulatedHost", "Environment",
-            "DataModel", "Primitives",
+            "TestSupport", "CassandraFilesTests", "SSTableTools", "CassandraFiles", "Storage", "SimulatedHost",
+            "Environment", "DataModel", "Primitives",
         ]),
-    tests("ClusterTests", imports: ["Cluster", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+    tests(
+        "ClusterTests", imports: ["TestSupport", "Cluster", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests("ViewsTests", imports: ["Views", "Cluster", "DataModel", "Primitives"]),
     tests(
         "CoordinationTests",
         imports: [
-            "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment", "DataModel",
-            "Primitives",
+            "TestSupport", "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment",
+            "DataModel", "Primitives",
         ]),
     tests(
         "AntiEntropyTests",
         imports: [
-            "CoordinationTests", "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment",
-            "DataModel", "Primitives",
+            "TestSupport", "CoordinationTests", "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost",
+            "Environment", "DataModel", "Primitives",
         ]),
     tests("JavaInterpreterTests", imports: ["JavaInterpreter", "DataModel", "Primitives"], excluding: ["Resources"]),
     tests(
         "QueryTests",
         imports: [
-            "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost", "Environment",
-            "DataModel", "Primitives",
+            "TestSupport", "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost",
+            "Environment", "DataModel", "Primitives",
         ]),
     tests("DriverTests", imports: ["Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
@@ -363,7 +367,9 @@ let testTargets: [Target] = [
     tests(
         "ChangeExportTests",
         imports: ["ChangeExport", "Driver", "Simulation", "SimulatedHost", "CQL", "Environment", "DataModel"]),
-    tests("BenchTests", imports: ["LoadGeneration", "Driver", "Bench", "CQL", "DataModel", "Primitives", histogram]),
+    tests(
+        "BenchTests",
+        imports: ["TestSupport", "LoadGeneration", "Driver", "Bench", "CQL", "DataModel", "Primitives", histogram]),
     tests(
         "AdminProtocolTests",
         imports: ["AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
@@ -407,8 +413,8 @@ let testTargets: [Target] = [
     tests(
         "SimulationTests",
         imports: [
-            "Cluster", "Simulation", "SimulatedHost", "Driver", "Server", "NodeCore", "Storage", "CQL", "Environment",
-            "DataModel", "Primitives",
+            "TestSupport", "Cluster", "Simulation", "SimulatedHost", "Driver", "Server", "NodeCore", "Storage", "CQL",
+            "Environment", "DataModel", "Primitives",
         ]),
     // What Cassandra answers to the scripts of Tests/Oracle.
     tests(
@@ -416,7 +422,7 @@ let testTargets: [Target] = [
         imports: [
             "Simulation", "SimulatedHost", "Driver", "CQL", "Environment", "DataModel", "Primitives",
         ]),
-    tests("DifferentialTests", imports: ["Differential", "ReferenceModel", "Environment"]),
+    tests("DifferentialTests", imports: ["TestSupport", "Differential", "ReferenceModel", "Environment"]),
     tests("TidyTests", imports: []),
 ]
 

@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import CassandraFilesTests
@@ -35,7 +36,8 @@ import Testing
     }
 
     @Test(
-        arguments: [[false, true], [true, true, true], [false, true, false], [true, false, true]], [false, true])
+        arguments: cases([[false, true], [true, false, true]], long: [[true, true, true], [false, true, false]]),
+        [false, true])
     func everyRangeTombstoneDeletesTheSameRowsAsInCassandra(descending: [Bool], isCompact: Bool) async throws {
         var (rows, bounds): ([[UInt8]], [Bound]) = ([], [])
         func visit(_ key: Key) {

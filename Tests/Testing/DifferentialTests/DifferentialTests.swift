@@ -2,6 +2,7 @@ import Differential
 import Environment
 import Glibc
 import ReferenceModel
+import TestSupport
 import Testing
 
 @Suite struct DifferentialTests {
@@ -14,13 +15,13 @@ import Testing
         #expect(ModelToken.of([.text(Array("a".utf8))]) == -8_839_064_797_231_613_815)
     }
 
-    @Test(arguments: 1...3) func answersAreThoseOfTheModel(seed: UInt64) throws {
+    @Test(.enabled(if: runsLongTests), arguments: seeds(3)) func answersAreThoseOfTheModel(seed: UInt64) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: false).report()
         #expect(report.hasPassed, "\(report.text)")
         #expect(report.queryCount > 300)
     }
 
-    @Test(arguments: 1...3) func viewsAreThoseOfTheModel(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 3)) func viewsAreThoseOfTheModel(seed: UInt64) throws {
         var run = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasViews = true
         let report = try run.report()
@@ -28,14 +29,14 @@ import Testing
         #expect(report.queryCount > 300)
     }
 
-    @Test(arguments: 1...3) func aReplayedFeedEqualsItsTable(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 3)) func aReplayedFeedEqualsItsTable(seed: UInt64) throws {
         var run: DifferentialRun = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasChanges = true
         let report: DifferentialRun.Report = try run.report()
         #expect(report.hasPassed, "\(report.text)")
     }
 
-    @Test(arguments: 1...3) func searchesFindWhatTheModelFinds(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 3)) func searchesFindWhatTheModelFinds(seed: UInt64) throws {
         var run = DifferentialRun(seed: seed, usesSwitches: false)
         run.hasSearch = true
         let report = try run.report()
@@ -44,7 +45,9 @@ import Testing
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone), arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
+    @Test(
+        .enabled(if: isAlone && runsLongTests),
+        arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
     func everyPlantedBugOfSearchesIsFound(plant: InjectedBug) throws {
         defer { InjectedBug.active = nil }
         for seed: UInt64 in 1...50 {
@@ -58,7 +61,9 @@ import Testing
         Issue.record("\(plant.rawValue) was not found")
     }
 
-    @Test(.enabled(if: isAlone), arguments: 4...9) func answersAreThoseOfTheModelUnderSwitches(seed: UInt64) throws {
+    @Test(.enabled(if: isAlone), arguments: seeds(1, long: 6, from: 4)) func answersAreThoseOfTheModelUnderSwitches(
+        seed: UInt64
+    ) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: true).report()
         #expect(report.hasPassed, "\(report.text)")
     }
@@ -66,7 +71,8 @@ import Testing
     /// Each seed is the first that finds its bug: `tools/simulate --differential --no-shrink --plant NAME --seeds 50`.
     @Test(
         .enabled(if: isAlone),
-        arguments: [(InjectedBug.stopRowReadEarly, UInt64(13)), (.digestOmitsCells, 3), (.indexCountsDuplicates, 16)])
+        arguments: cases(
+            [(InjectedBug.digestOmitsCells, UInt64(3))], long: [(.stopRowReadEarly, 13), (.indexCountsDuplicates, 16)]))
     func everyPlantedBugOfTheReadPathsIsFound(plant: InjectedBug, firstSeed: UInt64) throws {
         defer { InjectedBug.active = nil }
         for seed in firstSeed..<(firstSeed + 50) {

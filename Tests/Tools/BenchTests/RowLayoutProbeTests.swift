@@ -2,6 +2,7 @@ import CQL
 import DataModel
 import Driver
 import Primitives
+import TestSupport
 import Testing
 
 @testable import Bench
@@ -59,7 +60,7 @@ import Testing
     private static let sequence: String = "{name: c, cluster: fixed(5), population: seq(1..50)}"
     private static let sharedKeys: String = "{name: k, population: uniform(1..10)}, {name: c, cluster: uniform(1..5)}"
 
-    @Test(arguments: UInt64(0)..<300) func aCurrentTableIsNeverTakenForLegacy(seed: UInt64) async throws {
+    @Test(arguments: seeds(40, long: 300, from: 0)) func aCurrentTableIsNeverTakenForLegacy(seed: UInt64) async throws {
         var random: SplitMix64 = SplitMix64(state: seed)
         func any<Value>(_ values: Value...) -> Value { values[Int(random.next() % UInt64(values.count))] }
         var types: [(name: String, type: CQLType)] = [

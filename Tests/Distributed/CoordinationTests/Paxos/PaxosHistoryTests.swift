@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Many clients of several coordinators that change one register, while nodes die and return, links are cut and

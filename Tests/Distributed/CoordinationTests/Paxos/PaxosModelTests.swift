@@ -1,6 +1,7 @@
 import Cluster
 import Coordination
 import Primitives
+import TestSupport
 import Testing
 
 /// The rules and the rounds by themselves: acceptors and proposers that exchange messages which are lost, come late,

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Decisions while the replicas of a partition change.
@@ -157,7 +158,7 @@ import Testing
 
     /// Counts in several partitions while a node joins: no count is lost, and none is done twice, when all are told of each
     /// step before the next one.
-    @Test(arguments: UInt64(1)...4) func noDecisionIsLostWhileANodeJoins(seed: UInt64) throws {
+    @Test(arguments: seeds(2, long: 4)) func noDecisionIsLostWhileANodeJoins(seed: UInt64) throws {
         try Self.run(seed: seed) { test in
             let keys: [String] = try (0..<3).map { try Self.key(test.replicas, from: $0) }
             let tally = Tally()

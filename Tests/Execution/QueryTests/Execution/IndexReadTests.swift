@@ -215,7 +215,11 @@ import Testing
         }
         func nearest(to wanted: [Double], of keys: [Int]) -> [Int] {
             func distance(_ key: Int) -> Double {
-                zip(vectors[key], wanted).reduce(0) { $0 + ($1.0 - $1.1) * ($1.0 - $1.1) }
+                var sum: Double = 0
+                forEachIndex(below: dimension) {
+                    sum += (vectors[key][$0] - wanted[$0]) * (vectors[key][$0] - wanted[$0])
+                }
+                return sum
             }
             return Array(keys.map { (distance($0), $0) }.sorted(by: <).prefix(10).map(\.1))
         }

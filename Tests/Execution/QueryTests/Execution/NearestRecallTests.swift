@@ -1,6 +1,7 @@
 import DataModel
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Query
@@ -25,7 +26,21 @@ import Testing
         (0..<8).map { _ in generator.below(1_000) }
     }
 
-    @Test(arguments: Layout.allCases) func recallStaysHighAfterEveryVectorIsReplacedTwice(layout: Layout) throws {
+    /// The same text as `description`, which is slow because it casts each element.
+    private static func literal(_ vector: [Int]) -> String {
+        var text = "["
+        forEachIndex(below: vector.count) { text += ($0 == 0 ? "" : ", ") + vector[$0].description }
+        return text + "]"
+    }
+
+    private static func dotProduct(_ left: [Int], _ right: [Int]) -> Int {
+        var sum = 0
+        forEachIndex(below: left.count) { sum += left[$0] * right[$0] }
+        return sum
+    }
+
+    @Test(arguments: cases([Layout.memtable, .clusteringKey], long: [.sstables, .partitionKey]))
+    func recallStaysHighAfterEveryVectorIsReplacedTwice(layout: Layout) throws {
         var generator = SeededGenerator(seed: 11)
         let node = try NodeUnderTest("CREATE TABLE t (k int, v vector<float, 8>, PRIMARY KEY (\(layout.primaryKey)))")
         try node.run("CREATE INDEX ON t (v) USING 'sai' \(Self.options)")
@@ -65,7 +80,8 @@ import Testing
         for _ in 0..<8 {
             for _ in 0..<1_100 {
                 vectors.append((0..<64).map { _ in generator.below(1_000) })
-                try node.run("INSERT INTO t (k, v) VALUES (\(vectors.count - 1), \(vectors[vectors.count - 1]))")
+                try node.run(
+                    "INSERT INTO t (k, v) VALUES (\(vectors.count - 1), \(Self.literal(vectors[vectors.count - 1])))")
             }
             for key in stride(from: 0, to: vectors.count, by: 300) {
                 #expect(try node.rows("SELECT k FROM t ORDER BY v ANN OF \(vectors[key]) LIMIT 1") == ["\(key)"])
@@ -74,20 +90,26 @@ import Testing
     }
 
     /// A file has the old topics. Among the newer rows, a few are of those, and no list is made for them.
-    @Test(arguments: ["cosine", "dot_product"]) func rowsOfARareTopicAreFound(similarity: String) throws {
+    @Test(.enabled(if: runsLongTests), arguments: ["cosine", "dot_product"]) func rowsOfARareTopicAreFound(
+        similarity: String
+    ) throws {
         var generator = SeededGenerator(seed: 16)
-        func noise() -> [Float] { (0..<64).map { _ in Float(generator.below(2_001) - 1_000) } }
-        let topics = (0..<130).map { _ in noise() }
+        let topics = (0..<130).map { _ in (0..<64).map { _ in Float(generator.below(2_001) - 1_000) } }
         func vector(_ topic: Int) -> [Int] {
-            let numbers = zip(topics[topic], noise()).map { $0 + 0.35 * $1 }
-            let length = numbers.reduce(0) { $0 + $1 * $1 }.squareRoot()
-            return numbers.map { Int($0 / length * 1_000) }
+            var (numbers, squares): ([Float], Float) = (topics[topic], 0)
+            forEachIndex(below: 64) { index in
+                numbers[index] += 0.35 * Float(generator.below(2_001) - 1_000)
+                squares += numbers[index] * numbers[index]
+            }
+            var vector = [Int](repeating: 0, count: 64)
+            forEachIndex(below: 64) { vector[$0] = Int(numbers[$0] / squares.squareRoot() * 1_000) }
+            return vector
         }
         let node = try NodeUnderTest(shards: 1, "CREATE TABLE t (k int PRIMARY KEY, v vector<float, 64>)")
         try node.run("CREATE INDEX ON t (v) USING 'sai' WITH OPTIONS = {'similarity_function': '\(similarity)'}")
         let vectors = (0..<23_060).map { vector($0 < 3_060 ? $0 % 30 : 30 + $0 % 100) }
         for key in vectors.indices {
-            try node.run("INSERT INTO t (k, v) VALUES (\(key), \(vectors[key]))")
+            try node.run("INSERT INTO t (k, v) VALUES (\(key), \(Self.literal(vectors[key])))")
             if key == 2_999 { try node.flush() }
         }
         func foundCount() throws -> Int {
@@ -137,7 +159,7 @@ import Testing
     }
 
     /// Products that differ by less than a percent and were overwritten; and a large file without clusters.
-    @Test(arguments: [(rows: 1_000, rounds: 3, offset: 5_000), (rows: 24_000, rounds: 1, offset: 0)])
+    @Test(arguments: cases([(rows: 1_000, rounds: 3, offset: 5_000)], long: [(rows: 24_000, rounds: 1, offset: 0)]))
     func theLargestDotProductsAreFound(rows: Int, rounds: Int, offset: Int) throws {
         var generator = SeededGenerator(seed: 13)
         func vector() -> [Int] { (0..<32).map { $0 == 0 && offset > 0 ? offset : generator.below(201) - 100 } }
@@ -146,13 +168,15 @@ import Testing
         var vectors: [[Int]] = []
         for _ in 0..<rounds {
             vectors = (0..<rows).map { _ in vector() }
-            for row in 0..<rows { try node.run("INSERT INTO t (k, c, v) VALUES (0, \(row), \(vectors[row]))") }
+            for row in 0..<rows {
+                try node.run("INSERT INTO t (k, c, v) VALUES (0, \(row), \(Self.literal(vectors[row])))")
+            }
         }
         if rounds == 1 { try node.flush() }
         var foundCount = 0
         for _ in 0..<20 {
             let wanted = vector()
-            let products = vectors.map { zip($0, wanted).reduce(0) { $0 + $1.0 * $1.1 } }
+            let products = vectors.map { Self.dotProduct($0, wanted) }
             let nearest = products.indices.sorted { products[$0] > products[$1] }.prefix(10).map(String.init)
             let found = try node.rows("SELECT c FROM t ORDER BY v ANN OF \(wanted) LIMIT 10")
             foundCount += Set(found).intersection(nearest).count

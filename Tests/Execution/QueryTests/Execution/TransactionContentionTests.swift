@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Query
@@ -50,7 +51,7 @@ import Testing
     }
 
     /// The load goes to the first `loadedCount` nodes, and the other requests to each node.
-    @Test(arguments: [1, 2, 3]) func noRequestStarvesUnderOverload(loadedCount: Int) throws {
+    @Test(arguments: cases([2], long: [1, 3])) func noRequestStarvesUnderOverload(loadedCount: Int) throws {
         let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w int)")
         for key in Self.accounts { try cluster.run("INSERT INTO t (k, v) VALUES (\(key), 100)", .all) }
         cluster.world.network.defaultLink.latency = SimulatedLatency(

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Query
@@ -162,14 +163,15 @@ import Testing
         return cluster
     }
 
-    @Test(arguments: [1, 2, 3]) func statisticsComeFromAReplicaThatHasItsIndex(buildingCount: Int) throws {
+    @Test(arguments: cases([2, 3], long: [1])) func statisticsComeFromAReplicaThatHasItsIndex(buildingCount: Int) throws
+    {
         let cluster = try cluster(factor: 3, rowCount: 5, building: 0..<buildingCount)
         let (result, events) = try traced("SELECT bm25(body, 'z') FROM t WHERE k = 1", cluster)
         #expect(result.warnings.isEmpty == (buildingCount < 3))
         #expect(events.contains { $0.hasPrefix("Partial term statistics") } == (buildingCount == 3))
     }
 
-    @Test func aRankingDoesNotGoOnAfterARangeWithoutAnIndex() throws {
+    @Test(.enabled(if: runsLongTests)) func aRankingDoesNotGoOnAfterARangeWithoutAnIndex() throws {
         let cluster = try cluster(factor: 1, rowCount: 90, building: 0..<3)
         let (result, events) = try traced("SELECT k FROM t ORDER BY body BM25 OF 'z' LIMIT 3", cluster)
         let rows: [String] = if case .rows(let rows) = result.kind { NodeUnderTest.texts(rows) } else { [] }

@@ -1,10 +1,11 @@
 import Environment
 import SimulatedHost
+import TestSupport
 import Testing
 
 @Suite struct SimulatedContractTests {
     @Test(arguments: allRules) func theSimulatedHostKeepsThePromise(rule: Rule) throws {
-        for seed: UInt64 in 0..<3 {
+        for seed in seeds(1, long: 3, from: 0) {
             let world = SimulatedWorld(seed: seed)
             let machine = world.makeHost(name: "a", loopCount: 2)
             let host: Host = machine.host

@@ -11,7 +11,9 @@ import Testing
             let period = 1 + generator.below(300)
             let pattern = generator.bytes(period)
             let count = generator.below(200_000)
-            var sample: [UInt8] = (0..<count).map { pattern[$0 % period] }
+            var sample: [UInt8] = pattern
+            while sample.count < count { sample += sample }
+            sample.removeLast(sample.count - count)
             for _ in 0..<generator.below(40) where !sample.isEmpty {
                 sample[generator.below(sample.count)] = UInt8(truncatingIfNeeded: generator.next())
             }

@@ -2,6 +2,7 @@ import Cluster
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Answers that are late, connections that break, nodes that come back.
@@ -298,7 +299,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 0..<6)
+    @Test(arguments: seeds(2, long: 6, from: 0))
     func everyRequestEndsOnceWhateverTheNetworkDoes(_ seed: UInt64) throws {
         let nodes = MessageWorld(seed: seed, nodes: 3)
         nodes.world.network.defaultLink.resetProbability = 0.01

@@ -1,13 +1,13 @@
 import Cluster
 import Primitives
+import TestSupport
 import Testing
 
 /// Acceptors and proposals under a network that loses, repeats and reorders, with proposers that die in the middle and
 /// voters that change with every epoch.
 @Suite struct EpochModelTests {
-    @Test(arguments: 0..<20)
-    func noEpochIsEverDecidedTwice(_ block: UInt64) {
-        for seed in (block * 100)..<(block * 100 + 100) {
+    @Test func noEpochIsEverDecidedTwice() {
+        for seed in seeds(400, long: 2_000, from: 0) {
             var model = EpochModel(seed: seed)
             model.run()
             #expect(model.conflict == nil, "seed \(seed): \(model.conflict ?? "")")

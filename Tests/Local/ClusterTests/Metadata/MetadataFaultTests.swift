@@ -3,23 +3,20 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Agreement while machines lose power and messages get lost, late, repeated and out of order.
 @Suite struct MetadataFaultTests {
-    @Test(arguments: 0..<5)
-    func whatWasAcknowledgedIsInEveryLaterValue(_ block: UInt64) throws {
-        for seed in (block * 10)..<(block * 10 + 10) { try attempt(seed) }
+    @Test(arguments: seeds(15, long: 50, from: 0))
+    func whatWasAcknowledgedIsInEveryLaterValue(_ seed: UInt64) throws {
+        try attempt(seed)
     }
 
     /// Short outages of many voters while most messages that tell of a decision are lost: what a voter answered before
     /// it lost its power must be what it remembers afterwards.
-    @Test(arguments: 0..<3)
-    func votersThatLosePowerBetweenTwoAnswersDoNotContradictThemselves(_ block: UInt64) throws {
-        for seed in (block * 10)..<(block * 10 + 10) { try flicker(seed &+ 5_000) }
-    }
-
-    private func flicker(_ seed: UInt64) throws {
+    @Test(arguments: seeds(10, long: 30, from: 5_000))
+    func votersThatLosePowerBetweenTwoAnswersDoNotContradictThemselves(_ seed: UInt64) throws {
         let harness = MetadataHarness(seed: seed, machineCount: 3)
         var generator = SeededGenerator(seed: seed)
         for index in 0..<3 { harness.startLater(index) }

@@ -3,6 +3,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Storage
+import TestSupport
 import Testing
 
 /// Mutations that were appended and acknowledged, and what a replay brought back.
@@ -200,7 +201,8 @@ enum LogFixture {
 
     @Test(arguments: LogFixture.modes)
     func aCrashAtAnyOperationLosesNothingThatWasDurable(sync: StorageOptions.Sync) throws {
-        for seed in UInt64(1)...60 {
+        // The seed sets the operation. The step is odd, because even and odd seeds cover different operations.
+        for seed in stride(from: UInt64(1), through: 60, by: runsLongTests ? 1 : 3) {
             let world = SimulatedWorld(seed: seed)
             let machine = world.makeHost(name: "a", loopCount: 2)
             let witness = LogWitness()

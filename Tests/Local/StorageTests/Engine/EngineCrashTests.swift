@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -7,7 +8,7 @@ import Testing
     /// goes; and reads equal the model through flushes, compactions, truncations and other numbers of shards.
     @Test(arguments: 0..<4)
     func theEngineEqualsItsModelAfterACrashAtAnyDiskOperation(part: Int) throws {
-        for seed in 0..<UInt64(seedCount(100)) where Int(seed % 4) == part {
+        for seed in seeds(24, long: 100, from: 0) where Int(seed % 4) == part {
             let run = EngineCrashRun(seed: seed)
             do {
                 try run.run()

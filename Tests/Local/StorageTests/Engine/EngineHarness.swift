@@ -1,16 +1,9 @@
 import DataModel
 import Environment
-import Glibc
 import Primitives
 import SimulatedHost
 
 @testable import Storage
-
-/// How many seeds a random test runs: few in every run, as many as MARTLET_SEEDS says when somebody hunts.
-func seedCount(_ usual: Int) -> Int {
-    guard let text = getenv("MARTLET_SEEDS"), let count = Int(String(cString: text)) else { return usual }
-    return count
-}
 
 /// What a simulated run found wrong, with how to come back to it.
 struct EngineMismatch: Error, CustomStringConvertible {

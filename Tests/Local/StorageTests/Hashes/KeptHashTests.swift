@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Storage

@@ -1,5 +1,6 @@
 import Primitives
 import Simulation
+import TestSupport
 import Testing
 
 private typealias Register = ConditionalRegister
@@ -166,7 +167,7 @@ private func operation(
         return history
     }
 
-    @Test(arguments: [UInt64(1), 2, 3]) func agreesWithTryingEveryOrder(seed: UInt64) {
+    @Test(arguments: seeds(1, long: 3)) func agreesWithTryingEveryOrder(seed: UInt64) {
         var generator = SeededGenerator(seed: seed)
         var counts: [Bool: Int] = [:]
         for round in 0..<400 {

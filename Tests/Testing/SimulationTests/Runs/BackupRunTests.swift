@@ -1,5 +1,6 @@
 import Environment
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -13,7 +14,7 @@ extension RunTests {
         return try BackupRun(seed: seed, options: options).report()
     }
 
-    @Test(arguments: [(UInt64(1), 0), (2, 0), (3, 1)])
+    @Test(arguments: cases([(UInt64(1), 0)], long: [(2, 0), (3, 1)]))
     func backupsTakenUnderFaultsRestoreEveryAcknowledgedWrite(seed: UInt64, spareCount: Int) throws {
         let report: RunReport = try Self.backupReport(seed: seed, spareCount: spareCount)
         #expect(report.hasPassed, "\(report.text)")
@@ -22,7 +23,7 @@ extension RunTests {
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone), arguments: [InjectedBug.backupOmitsRange, .archiveHidesGap])
+    @Test(.enabled(if: isAlone && runsLongTests), arguments: [InjectedBug.backupOmitsRange, .archiveHidesGap])
     func everyPlantedBugOfBackupsIsFound(plant: InjectedBug) throws {
         guard RunTests.isChosen(plant) else { return }
         defer { InjectedBug.active = nil }

@@ -1,5 +1,6 @@
 import Environment
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -25,7 +26,7 @@ extension RunTests {
         }
     }
 
-    @Test(arguments: [UInt64(1), 2]) func feedsAreCompleteUnderFaults(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2)) func feedsAreCompleteUnderFaults(seed: UInt64) throws {
         let report: RunReport = try reportWithChanges(seed: seed, plan: nil)
         #expect(report.hasPassed, "\(report.text)")
     }
@@ -46,7 +47,7 @@ extension RunTests {
         #expect(report.hasPassed, "\(report.text)")
     }
 
-    @Test func feedsAreCompleteAfterOperations() throws {
+    @Test(.enabled(if: runsLongTests)) func feedsAreCompleteAfterOperations() throws {
         var options: OperatorOptions = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (.plain, [.join, .replication], [.changes])
         let report: RunReport = try OperatorRun(seed: 1, options: options).report()
@@ -54,7 +55,7 @@ extension RunTests {
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone)) func everyPlantedBugOfChangeFeedsIsFound() throws {
+    @Test(.enabled(if: isAlone && runsLongTests)) func everyPlantedBugOfChangeFeedsIsFound() throws {
         guard RunTests.isChosen(.storeChangeBehindClosedTime) else { return }
         InjectedBug.active = .storeChangeBehindClosedTime
         defer { InjectedBug.active = nil }

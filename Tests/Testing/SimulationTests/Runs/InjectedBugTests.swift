@@ -2,6 +2,7 @@
 import Environment
 import Glibc
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -25,6 +26,7 @@ extension RunTests {
         FaultEvent(startMilliseconds: start, durationMilliseconds: duration, fault: fault)
     }
 
+    /// The first eight are tried in every run, and the others with the long cases.
     static let planted: [Planted] = [
         Planted(
             plant: .acknowledgeEarly, work: [.rows],
@@ -153,7 +155,8 @@ extension RunTests {
         #expect(InjectedBug.allCases.contains(where: RunTests.isChosen))
     }
 
-    @Test(.enabled(if: isAlone), arguments: planted) func everyPlantedBugIsFound(planted: Planted) throws {
+    @Test(.enabled(if: isAlone), arguments: cases(Array(planted[..<8]), long: Array(planted[8...])))
+    func everyPlantedBugIsFound(planted: Planted) throws {
         guard RunTests.isChosen(planted.plant) else { return }
         InjectedBug.active = planted.plant
         defer { InjectedBug.active = nil }

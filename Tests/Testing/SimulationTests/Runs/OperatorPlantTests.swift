@@ -1,6 +1,7 @@
 #if PLANTS
 import Environment
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -19,16 +20,19 @@ extension RunTests {
         var testDescription: String { plant.rawValue }
     }
 
-    static let operatorPlants: [OperatorPlant] = [
-        OperatorPlant(.skipWriteAdmission, .plain, .truncate, seed: 3, .nothingDeletedReturns),
-        OperatorPlant(.cleanUpWithoutProof, .single, .emptyJoin, seed: 1, .acknowledgedWriteIsReadable),
-        OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
-        OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
-        OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
-        OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
-        OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),
-        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 4, .acknowledgedWriteIsReadable),
-    ]
+    static let operatorPlants: [OperatorPlant] = cases(
+        [
+            OperatorPlant(.skipWriteAdmission, .plain, .truncate, seed: 3, .nothingDeletedReturns),
+            OperatorPlant(.cleanUpWithoutProof, .single, .emptyJoin, seed: 1, .acknowledgedWriteIsReadable),
+        ],
+        long: [
+            OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
+            OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
+            OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
+            OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
+            OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),
+            OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 4, .acknowledgedWriteIsReadable),
+        ])
 
     /// The first seed usually finds the bug. The following ones are for when a change has shifted its timing.
     @Test(.enabled(if: isAlone), arguments: operatorPlants)

@@ -1,4 +1,5 @@
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -20,16 +21,19 @@ extension RunTests {
         }
     }
 
-    static let operatorCases: [OperatorCase] = [
-        OperatorCase(layout: .plain, actions: [.types, .restore, .decommission]),
-        OperatorCase(layout: .single, actions: [.replication, .addDatacenter], seed: 2),
-        OperatorCase(layout: .uneven, actions: [.remove, .removeDatacenter]),
-        OperatorCase(layout: .spread, actions: [.replace, .loseVoters], seed: 2),
-        OperatorCase(layout: .plain, actions: [.recreate, .grace, .nonDurable], seed: 3),
-        OperatorCase(layout: .plain, actions: [.loseFiles], seed: 3),
-        OperatorCase(layout: .pair, actions: [.expiry], seed: 2),
-        OperatorCase(layout: .many, actions: [.abort, .unstreamed]),
-    ]
+    static let operatorCases: [OperatorCase] = cases(
+        [
+            OperatorCase(layout: .plain, actions: [.types, .restore, .decommission]),
+            OperatorCase(layout: .single, actions: [.replication, .addDatacenter], seed: 2),
+            OperatorCase(layout: .plain, actions: [.loseFiles], seed: 3),
+        ],
+        long: [
+            OperatorCase(layout: .uneven, actions: [.remove, .removeDatacenter]),
+            OperatorCase(layout: .spread, actions: [.replace, .loseVoters], seed: 2),
+            OperatorCase(layout: .plain, actions: [.recreate, .grace, .nonDurable], seed: 3),
+            OperatorCase(layout: .pair, actions: [.expiry], seed: 2),
+            OperatorCase(layout: .many, actions: [.abort, .unstreamed]),
+        ])
 
     @Test(arguments: operatorCases) func noOperationLosesARowOrBringsOneBack(run: OperatorCase) throws {
         let report: RunReport = try run.report()

@@ -1,5 +1,6 @@
 import Environment
 import Simulation
+import TestSupport
 import Testing
 
 extension RunTests {
@@ -11,17 +12,17 @@ extension RunTests {
         return try OperatorRun(seed: run.seed, options: options).report()
     }
 
-    @Test(arguments: [
-        OperatorCase(layout: .many, actions: [.truncate, .replace]),
-        OperatorCase(layout: .pair, actions: [.restore, .recreate]),
-    ])
+    @Test(
+        arguments: cases(
+            [OperatorCase(layout: .pair, actions: [.restore, .recreate])],
+            long: [OperatorCase(layout: .many, actions: [.truncate, .replace])]))
     func viewsConvergeAfterOperations(run: OperatorCase) throws {
         let report = try reportWithViews(run)
         #expect(report.hasPassed, "\(report.text)")
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone)) func everyPlantedBugOfViewsIsFixedByTheCheck() throws {
+    @Test(.enabled(if: isAlone && runsLongTests)) func everyPlantedBugOfViewsIsFixedByTheCheck() throws {
         guard RunTests.isChosen(.loseViewUpdate) else { return }
         InjectedBug.active = .loseViewUpdate
         defer { InjectedBug.active = nil }

@@ -10,13 +10,18 @@ import Testing
 
 /// Whole nodes that miss writes for good, with hints switched off, and the repair that goes on always.
 @Suite struct RepairRunTests {
+    private static let graceSeconds: Int = 300
+    private static let windowSeconds: Int = 60
+    /// Several rounds of repair cover every range in this time.
+    private static let repairRounds: Duration = .seconds(4 * windowSeconds)
     private static let settings: [String: String] = [
-        "hinted_handoff_enabled": "false", "continuous_repair_window": "60s", "repair_throughput": "0MiB/s",
+        "hinted_handoff_enabled": "false", "continuous_repair_window": "\(windowSeconds)s",
+        "repair_throughput": "0MiB/s",
     ]
     private static let schema: [String] = [
         "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 3}",
         """
-        CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH gc_grace_seconds = 300
+        CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH gc_grace_seconds = \(graceSeconds)
         AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '0'} AND read_repair = 'NONE'
         """,
     ]
@@ -52,7 +57,7 @@ import Testing
                 try await RepairRunTests.write(cluster, 0, .quorum, "INSERT INTO k.t (id, v) VALUES (\(id), 1)")
             }
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(240))
+            try await cluster.clients.sleep(for: RepairRunTests.repairRounds)
             cluster.nodes[0].kill()
             cluster.nodes[1].kill()
             return [try await RepairRunTests.count(cluster, 2, .one)]
@@ -68,12 +73,12 @@ import Testing
             cluster.nodes[2].kill()
             try await cluster.clients.sleep(for: .seconds(20))
             for id in 0..<20 { try await write(cluster, 0, .quorum, "DELETE FROM k.t WHERE id = \(id)") }
-            try await cluster.clients.sleep(for: .seconds(600))
+            try await cluster.clients.sleep(for: .seconds(graceSeconds + windowSeconds))
             let table: UUID = try await id(cluster)
             for node in [0, 1] { cluster.nodes[node].flushAndCompact(merging: [table]) }
             try await cluster.clients.sleep(for: .seconds(20))
             try await cluster.nodes[2].restart()
-            try await cluster.clients.sleep(for: .seconds(240))
+            try await cluster.clients.sleep(for: RepairRunTests.repairRounds)
             return try await count(cluster, 0, .all)
         }
     }

@@ -1,4 +1,5 @@
 import Simulation
+import TestSupport
 import Testing
 
 /// Runs are in one process and some of them switch bugs on, so that they go one after the other.
@@ -11,7 +12,7 @@ import Testing
         return try SimulationRun(seed: seed, options: options).report()
     }
 
-    @Test(arguments: [UInt64(1), 2]) func clustersHoldAllRulesUnderFaults(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2)) func clustersHoldAllRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.rows, .registers, .counters, .schema] }
         #expect(report.hasPassed, "\(report.text)")
         #expect(report.undecided.isEmpty, "\(report.text)")
@@ -19,7 +20,7 @@ import Testing
     }
 
     /// Bits turn over and sectors cannot be read, in files of any kind, and in the end the node has everything again.
-    @Test(arguments: [UInt64(1), 2, 3]) func damagedFilesHealByThemselves(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 3)) func damagedFilesHealByThemselves(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { options in
             options.injectsCorruption = true
             options.workloads = [.rows, .registers, .counters]
@@ -29,7 +30,7 @@ import Testing
     }
 
     /// Nodes come and go under faults, and no rule is broken.
-    @Test(arguments: [UInt64(61), 62]) func ringsThatChangeHoldAllRulesUnderFaults(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2, from: 61)) func ringsThatChangeHoldAllRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { options in
             options.nodeCount = 3
             options.spareCount = 2
@@ -66,14 +67,14 @@ import Testing
     }
 
     /// Most of what is read is dead, and some of it comes back to life.
-    @Test(arguments: [UInt64(91), 92]) func queuesHoldTheirRulesUnderFaults(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2, from: 91)) func queuesHoldTheirRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.queues] }
         #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 100)
     }
 
     /// Who may do what changes all the time, on nodes that do not always hear each other.
-    @Test(arguments: [UInt64(81), 82]) func nobodyDoesMoreThanHeMayUnderFaults(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2, from: 81)) func nobodyDoesMoreThanHeMayUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { options in
             options.lengthMilliseconds = 10_000
             options.workloads = [.access]

@@ -1,4 +1,5 @@
 import Simulation
+import TestSupport
 import Testing
 
 @Suite struct TransactionRunTests {
@@ -8,7 +9,7 @@ import Testing
             fault: .breakingConnections(nodes: [0, 1], probability: 0.04))
     ]
 
-    @Test(arguments: [ClusterShape.Layout.plain, .single, .datacenters])
+    @Test(arguments: cases([ClusterShape.Layout.plain], long: [.single, .datacenters]))
     func transactionsAreStrictlySerializableUnderFaults(layout: ClusterShape.Layout) throws {
         var options = RunOptions()
         (options.layout, options.workloads, options.lengthMilliseconds) = (layout, [.transactions], 8_000)
@@ -16,7 +17,7 @@ import Testing
         #expect(report.hasPassed, "\(report.text)")
     }
 
-    @Test(arguments: [UInt64(1), 2]) func transactionsStayAtomicWhenCommitsAreLost(seed: UInt64) throws {
+    @Test(arguments: seeds(1, long: 2)) func transactionsStayAtomicWhenCommitsAreLost(seed: UInt64) throws {
         var options = RunOptions()
         (options.nodeCount, options.spareCount, options.layout, options.workloads) = (4, 0, .single, [.transactions])
         (options.plan, options.lengthMilliseconds) = (FaultPlan(Self.lostMessages), 20_000)
@@ -33,7 +34,7 @@ import Testing
         #expect(report.journal.contains { $0.hasSuffix("as /cleanup asks") }, "\(report.journal)")
     }
 
-    @Test func transactionsOutlastTheOperator() throws {
+    @Test(.enabled(if: runsLongTests)) func transactionsOutlastTheOperator() throws {
         var options = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (
             .pair, [.join, .truncate, .replication], [.transactions]
