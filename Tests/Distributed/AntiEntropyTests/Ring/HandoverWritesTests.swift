@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import CoordinationTests
@@ -46,8 +47,9 @@ import Testing
             // A change does not end before it has arrived, though it is in memory only.
             #expect(await owner.hints.hasHints(for: [ReplicaWorld.id(3)]))
             #expect(await !owner.hints.hasHints(for: [ReplicaWorld.id(2)]))
-            await test.pause(.milliseconds(500))
-            #expect(await !owner.hints.hasHints(for: [ReplicaWorld.id(3)]))
+            try await test.wait(until: "the hint is delivered", within: .seconds(1)) {
+                await !owner.hints.hasHints(for: [ReplicaWorld.id(3)])
+            }
             #expect(try await test.nodes[3]?.own(key) == "late")
             #expect(try await test.nodes[2]?.own(key) == nil, "the others that own it have hints of their own")
         }
@@ -84,8 +86,9 @@ import Testing
             let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
             try await other.replica.apply(ReplicaWorld.mutation(key, "seen", at: test.time))
             #expect(try await node.read(key, .all) == "seen")
-            await test.pause(.seconds(5))
-            #expect(try await test.nodes[3]?.own(key) == "seen")
+            try await test.wait(until: "the joining node has the row", within: .seconds(5)) {
+                try await test.nodes[3]?.own(key) == "seen"
+            }
         }
     }
 
@@ -98,8 +101,9 @@ import Testing
             #expect(await node.hints.hasHints(for: [ReplicaWorld.id(3)]))
             for case let each? in test.nodes { try await each.take(test.members) }
             await node.delivery.resume()
-            await test.pause(.seconds(5))
-            #expect(await !node.hints.hasHints(for: [ReplicaWorld.id(3)]))
+            try await test.wait(until: "the hint is gone", within: .seconds(5)) {
+                await !node.hints.hasHints(for: [ReplicaWorld.id(3)])
+            }
             #expect(try await test.nodes[3]?.own(key) == nil)
         }
     }
@@ -114,11 +118,15 @@ import Testing
             for number in 0..<10 { try await leaver.write("k\(number)", "kept", at: test.time, .quorum) }
             await leaver.hints.flush()
             await leaver.delivery.leave(to: heir.id)
-            while await leaver.hints.hasHints(for: [down]) { await test.pause(.milliseconds(50)) }
+            try await test.wait(until: "the hints are handed over", within: .seconds(30)) {
+                await !leaver.hints.hasHints(for: [down])
+            }
             #expect(await heir.hints.hasHints(for: [down]))
             test.kill(0)
             try await test.restart(2)
-            while await heir.hints.hasHints(for: [down]) { await test.pause(.milliseconds(50)) }
+            try await test.wait(until: "the hints are delivered", within: .seconds(30)) {
+                await !heir.hints.hasHints(for: [down])
+            }
             for number in 0..<10 { #expect(try await test.nodes[2]?.own("k\(number)") == "kept") }
         }
     }

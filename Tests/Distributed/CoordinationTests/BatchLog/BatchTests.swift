@@ -3,6 +3,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Coordination
@@ -38,9 +39,10 @@ import Testing
             for node in test.nodes.compactMap(\.self) {
                 for number in 0..<20 { #expect(try await node.own("k\(number)") == "x") }
             }
-            await test.pause(.seconds(1))
+            try await test.wait(until: "the batch is removed from the logs", within: .seconds(5)) {
+                test.nodes.allSatisfy { ($0?.batchLog.batchCount ?? 0) == 0 }
+            }
             #expect(test.nodes.map { $0?.batchLog.counters.stored } == [0, 1, 1])
-            #expect(test.nodes.allSatisfy { $0?.batchLog.batchCount == 0 })
         }
     }
 
@@ -59,8 +61,9 @@ import Testing
             try await test.nodes[0]?.writeBatch(BatchTests.values(5, "x"), at: test.time, .one)
             #expect(try await test.nodes[0]?.own("k4") == "x")
             #expect(test.nodes[0]?.batchLog.counters.stored == 1)
-            await test.pause(.seconds(1))
-            #expect(test.nodes[0]?.batchLog.batchCount == 0)
+            try await test.wait(until: "the batch is removed from the log", within: .seconds(5)) {
+                test.nodes[0]?.batchLog.batchCount == 0
+            }
         }
     }
 
@@ -174,8 +177,9 @@ import Testing
                 [(far, "x"), (near, "x")], at: test.time, .one, timeoutMilliseconds: 500)
             for victim in 0..<3 { test.crash(victim) }
             for keeper in 1..<3 { try await test.restart(keeper) }
-            await test.pause(.seconds(30))
-            #expect(try await test.nodes[3]?.own(far) == "x")
+            try await test.wait(until: "the batch is replayed", within: .seconds(30)) {
+                try await test.nodes[3]?.own(far) == "x"
+            }
         }
     }
 

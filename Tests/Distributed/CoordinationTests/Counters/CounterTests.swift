@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Counter writes over several replicas: who leads, what is answered, what is counted.
@@ -167,7 +168,9 @@ import Testing
             test.kill(2)
             for _ in 0..<5 { try await test.nodes[0]?.count("a", by: 7, .quorum) }
             try await test.restart(2)
-            await test.pause(.seconds(20))
+            try await test.wait(until: "the hints are delivered", within: .seconds(20)) {
+                await test.nodes[0]?.hints.hasHints(for: [ReplicaWorld.id(2)]) == false
+            }
             #expect(try await test.nodes[2]?.ownTotal("a") == 35)
         }
     }

@@ -3,6 +3,7 @@ import Coordination
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// How hints get to replicas that are back.
@@ -17,13 +18,14 @@ import Testing
         #expect(world.replicas.requestCount == 0)
         let a = world.a
         try world.run { liveness.set(a, alive: true) }
-        try world.world.run(for: .seconds(1))
-        #expect(world.replicas.numbers(world.a).count == 10)
+        try world.world.run(until: "the hints are delivered", within: .seconds(1)) {
+            world.replicas.numbers(world.a).count == 10
+        }
         // A write that a live replica missed follows with the next flush.
         try world.append(store, 10, for: world.a)
-        try world.world.run(for: .seconds(12))
-        #expect(world.replicas.numbers(world.a).last == 10)
-        #expect(try world.fileNames.isEmpty)
+        try world.world.run(until: "the hint files are removed", within: .seconds(12)) {
+            try world.replicas.numbers(world.a).last == 10 && world.fileNames.isEmpty
+        }
         #expect(try world.run { await delivery.currentCounters() }.delivered == 11)
     }
 
@@ -40,11 +42,10 @@ import Testing
             let store = try world.open()
             for number in 0..<30 { try world.append(store, number, for: world.a) }
             let delivery = try world.deliver(store, to: Liveness(local: world.local, alive: [world.a]))
-            try world.world.run(for: .seconds(600))
+            try world.finishDelivery(within: .seconds(600))
             let applied = world.replicas.numbers(world.a)
             #expect(Set(applied) == Set(Array(0..<30)), "seed \(seed)")
             #expect(world.replicas.mostRequestsInFlight <= 3)
-            #expect(try world.fileNames.isEmpty, "seed \(seed)")
             let counters = try world.run { await delivery.currentCounters() }
             #expect(counters.delivered >= 30, "seed \(seed)")
             #expect(counters.failedBatches + counters.timedOutBatches > 0, "seed \(seed)")
@@ -80,10 +81,9 @@ import Testing
         }
         try world.world.run(for: .seconds(60))
         let delivery = try world.deliver(store, to: Liveness(local: world.local, alive: [world.a]))
-        try world.world.run(for: .seconds(20))
+        try world.finishDelivery(within: .seconds(20))
         #expect(world.replicas.numbers(world.a) == [100])
         #expect(try world.run { await delivery.currentCounters() }.expired == 2)
-        #expect(try world.fileNames.isEmpty)
     }
 
     @Test func hintsOfDroppedTablesAreNotDelivered() throws {
@@ -98,7 +98,7 @@ import Testing
         let delivery = try world.deliver(store, to: Liveness(local: world.local, alive: [world.a])) {
             $0 == HintWorld.table
         }
-        try world.world.run(for: .seconds(20))
+        try world.finishDelivery(within: .seconds(20))
         #expect(world.replicas.numbers(world.a) == [1])
         #expect(try world.run { await delivery.currentCounters() }.droppedTableHints == 1)
     }
@@ -113,8 +113,9 @@ import Testing
         #expect(try world.run { await delivery.isDeliveryPaused() })
         #expect(world.replicas.requestCount == 0)
         try world.run { await delivery.resume() }
-        try world.world.run(for: .seconds(1))
-        #expect(world.replicas.numbers(world.a).count == 1)
+        try world.world.run(until: "the hint is delivered", within: .seconds(1)) {
+            world.replicas.numbers(world.a).count == 1
+        }
     }
 
     @Test func theThrottleIsSplitBetweenTheOtherNodes() throws {
@@ -134,8 +135,9 @@ import Testing
         let applied = world.replicas.numbers(world.a).count
         #expect(applied >= 15 && applied <= 30, "\(applied)")
         try world.run { await second.setThrottle(bytesPerSecond: 0) }
-        try world.world.run(for: .seconds(1))
-        #expect(world.replicas.numbers(world.a).count == 50)
+        try world.world.run(until: "all hints are delivered", within: .seconds(1)) {
+            world.replicas.numbers(world.a).count == 50
+        }
     }
 
     @Test func truncatedHintsAreNotDelivered() throws {

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// What is kept for replicas that are down.
@@ -26,8 +27,7 @@ import Testing
         try world.append(store, 1, for: world.a)
         try world.world.run(for: .seconds(9))
         #expect(try world.fileNames.isEmpty)
-        try world.world.run(for: .seconds(2))
-        #expect(try world.fileNames.count == 1)
+        try world.world.run(until: "the hint is written", within: .seconds(2)) { try world.fileNames.count == 1 }
     }
 
     @Test func aProcessThatDiesWithHintsInMemoryLeavesWordOfIt() throws {

@@ -4,6 +4,8 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
+import Testing
 
 /// A coordinator with hints, in a world of its own, and replicas that note what they are brought.
 ///
@@ -101,6 +103,13 @@ final class HintWorld: @unchecked Sendable {
             store: store, host: machine.host, messenger: replicas, liveness: liveness, tableExists: tableExists)
         try run { await delivery.start() }
         return delivery
+    }
+
+    /// Runs until a delivery has sent something and has removed all hint files.
+    func finishDelivery(within limit: Duration) throws {
+        try world.run(until: "the hints are delivered", within: limit) {
+            try replicas.requestCount > 0 && fileNames.isEmpty
+        }
     }
 
     /// Delivers all that there is, after a start.

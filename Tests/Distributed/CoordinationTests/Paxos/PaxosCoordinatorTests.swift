@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// What one coordinator does, one thing at a time.
@@ -153,7 +154,7 @@ import Testing
             #expect(next.seen == "x")
             await test.replicas.pause(.milliseconds(600))
             test.replicas.world.network.heal(from: test.replicas.machines[1], to: test.replicas.machines[0])
-            while tally.counts.isEmpty { await test.replicas.pause(.milliseconds(10)) }
+            try await test.replicas.wait(until: "the change has ended", within: .seconds(10)) { !tally.counts.isEmpty }
             #expect(tally.counts == ["commit timed out": 1])
             #expect(try await test.look("a", through: other) == "y")
         }
@@ -197,7 +198,9 @@ import Testing
                     tally.finishedCount += 1
                 }
             }
-            while tally.finishedCount < 12 { await test.replicas.pause(.milliseconds(10)) }
+            try await test.replicas.wait(until: "all clients are done", within: .seconds(60)) {
+                tally.finishedCount == 12
+            }
             #expect(try await test.look("a", through: try #require(test.node(2))) == "\(tally.counts["done"] ?? 0)")
             return tally.counts
         }

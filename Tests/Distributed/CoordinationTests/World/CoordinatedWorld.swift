@@ -6,6 +6,7 @@ import Primitives
 import SimulatedHost
 import Storage
 import Synchronization
+import TestSupport
 
 @testable import Coordination
 
@@ -13,7 +14,7 @@ import Synchronization
 /// world that follows from a seed. Who is up is said by the test.
 ///
 /// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
-final class CoordinatedWorld: @unchecked Sendable {
+final class CoordinatedWorld: Pausing, @unchecked Sendable {
     struct Place {
         var datacenter = "dc1"
         var rack = "r1"

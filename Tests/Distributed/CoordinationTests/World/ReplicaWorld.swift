@@ -6,12 +6,13 @@ import Primitives
 import SimulatedHost
 import Storage
 import Synchronization
+import TestSupport
 
 /// Nodes with storage, messages and coordinators, and nothing above: what statements come to, in a world that follows
 /// from a seed. Who is up is said by the test.
 ///
 /// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
-final class ReplicaWorld: @unchecked Sendable {
+final class ReplicaWorld: Pausing, @unchecked Sendable {
     static let table = UUID(high: 0x5151, low: 0x8000_0000_0000_0001)
     static let column: UInt16 = 1
     static let replication: [String: String] = ["class": "SimpleStrategy", "replication_factor": "3"]

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Writes to several data centres: one message to each, passed on there, and every replica counted for itself.
@@ -56,8 +57,7 @@ import Testing
             let trace = RequestTrace(
                 id: UUID(high: 1, low: 2), source: test.members[0].internode, host: node.host)
             try await node.write("k", "x", at: test.time, .all, trace: trace)
-            await test.pause(.seconds(1))
-            #expect(!trace.hasOpenMessages)
+            try await test.wait(until: "all messages have ended", within: .seconds(5)) { !trace.hasOpenMessages }
             let events: [TraceEvent] = trace.takeEvents()
             let sent: [TraceEvent] = events.filter { $0.activity.hasPrefix("Sending MUTATION_REQ message") }
             #expect(sent.count(where: { $0.source == test.members[0].internode }) == 3)

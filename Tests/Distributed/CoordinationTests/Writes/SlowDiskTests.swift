@@ -5,6 +5,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Storage
+import TestSupport
 import Testing
 
 /// Replicas whose commit log syncs slowly.
@@ -17,8 +18,9 @@ import Testing
             try await test.restart(2)
             test.machines[2].disk.faults.latency = SimulatedLatency(
                 minimum: .milliseconds(200), maximum: .milliseconds(200))
-            await test.pause(.seconds(30))
-            #expect(await test.nodes[0]?.hints.backlog() == [])
+            try await test.wait(until: "the hints are delivered", within: .seconds(30)) {
+                await test.nodes[0]?.hints.backlog() == []
+            }
             #expect(try await test.nodes[2]?.own("199") == "x")
         }
     }

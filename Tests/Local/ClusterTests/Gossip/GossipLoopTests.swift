@@ -2,6 +2,7 @@ import Cluster
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Gossipers among each other, in virtual time.
@@ -48,8 +49,9 @@ import Testing
         let begin = cluster.now
         try cluster.world.run { await stopping.stop() }
         #expect(cluster.now - begin < 1)
-        try cluster.world.run(for: .milliseconds(900))
-        #expect(cluster.believers(in: 0).isEmpty)
+        try cluster.world.run(until: "all see the node down", within: .milliseconds(900)) {
+            cluster.believers(in: 0).isEmpty
+        }
         try cluster.world.run(for: .seconds(60))
         #expect(cluster.believers(in: 0).isEmpty)
         #expect(cluster.changes.count == count - 1)
@@ -65,8 +67,7 @@ import Testing
         try cluster.startAll()
         let stopping = cluster.nodes[0].gossip
         try cluster.world.run { await stopping.stop() }
-        try cluster.world.run(for: .seconds(5))
-        #expect(cluster.believers(in: 0).isEmpty)
+        try cluster.world.run(until: "all see the node down", within: .seconds(5)) { cluster.believers(in: 0).isEmpty }
     }
 
     @Test func whoBeginsToGossipAgainIsUpAgain() throws {
@@ -76,8 +77,7 @@ import Testing
         try cluster.world.run { await gossip.stop() }
         try cluster.world.run(for: .seconds(20))
         gossip.start()
-        try cluster.world.run(for: .seconds(2))
-        #expect(cluster.upPairCount == 12)
+        try cluster.world.run(until: "all see each other up", within: .seconds(2)) { cluster.upPairCount == 12 }
         let states = try cluster.world.run { await gossip.endpoints() }
         #expect(states.first?[.statusWithPort] == "NORMAL")
     }
@@ -120,8 +120,7 @@ import Testing
         let cluster = GossipCluster(count: 8, seed: 15)
         try cluster.startAll()
         cluster.net.isolated = [cluster.nodes[3].id]
-        try cluster.world.run(for: .seconds(11))
-        #expect(cluster.upPairCount == 42)
+        try cluster.world.run(until: "the isolated node is down", within: .seconds(11)) { cluster.upPairCount == 42 }
         try cluster.world.run(for: .seconds(60))
         cluster.net.isolated = []
         try cluster.world.run(until: "all see each other up", within: .seconds(3)) { cluster.upPairCount == 56 }

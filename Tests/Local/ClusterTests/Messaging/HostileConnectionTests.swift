@@ -2,6 +2,7 @@ import Cluster
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Connections that do not keep to the rules.
@@ -37,8 +38,8 @@ import Testing
                 let peer = RawPeer()
                 try await connect(nodes, peer)
                 peer.send(Array(words.utf8))
-                await nodes.pause(.milliseconds(50))
-                #expect(peer.isClosed && peer.received.isEmpty, "\(words)")
+                try await nodes.wait(until: "the connection is closed", within: .milliseconds(50)) { peer.isClosed }
+                #expect(peer.received.isEmpty, "\(words)")
             }
             #expect(await works(nodes))
         }
@@ -54,8 +55,9 @@ import Testing
             slow.send(Array(hello(nodes).dropLast()))
             await nodes.pause(.seconds(9))
             #expect(!silent.isClosed && !slow.isClosed)
-            await nodes.pause(.seconds(2))
-            #expect(silent.isClosed && slow.isClosed)
+            try await nodes.wait(until: "both connections are closed", within: .seconds(2)) {
+                silent.isClosed && slow.isClosed
+            }
         }
     }
 

@@ -52,7 +52,7 @@ import Testing
             let holding = await hold(nodes, 1)
             let collector = Collector()
             for tag in 1...3 { _ = await nodes.send(from: 0, to: 1, [UInt8(tag)], tag: UInt64(tag), collector) }
-            await nodes.pause(.milliseconds(100))
+            try await nodes.wait(until: "the requests have arrived", within: .seconds(1)) { holding.places.count == 3 }
             for (place, body) in zip(holding.places, holding.bodies).reversed() {
                 #expect(await answer(nodes, 1, place, body))
             }
@@ -83,7 +83,7 @@ import Testing
             #expect(await nodes.traffic(1, with: 0, .data).counts.expiredOutgoing == 1)
             // An answer that is given twice is dropped, and so is one after it.
             _ = await nodes.send(from: 0, to: 1, [], tag: 3, collector)
-            await nodes.pause(.milliseconds(50))
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.places.count == 3 }
             _ = await answer(nodes, 1, holding.places[2], [3])
             _ = await answer(nodes, 1, holding.places[2], [4])
             await collector.wait(3)

@@ -2,6 +2,7 @@ import Cluster
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Nodes that send each other messages.
@@ -106,8 +107,9 @@ import Testing
             let own = try await service.request(
                 .metadataFetch, [], at: nodes.members[0].internode, timeout: .seconds(1))
             #expect(own.sender == MessageWorld.id(0) && own.body == [4])
-            await nodes.pause(.milliseconds(50))
-            #expect(nodes.world.network.openEndCount == 0)
+            try await nodes.wait(until: "the connections are closed", within: .seconds(1)) {
+                nodes.world.network.openEndCount == 0
+            }
             let nobody = SocketAddress(host: nodes.members[1].internode.host, port: 1)
             await #expect(throws: MessageFailure.unreachable(.none)) {
                 try await service.request(.metadataFetch, [], at: nobody, timeout: .seconds(1))
@@ -242,16 +244,16 @@ import Testing
             }
             let collector = Collector()
             _ = await nodes.send(from: 0, to: 1, [1], tag: 1, collector)
-            await nodes.pause(.milliseconds(20))
-            #expect(holding.places.count == 1)
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.places.count == 1 }
             await nodes.services[0].stop()
             #expect(collector.failures == [1: .closed])
             #expect(await nodes.send(from: 0, to: 1, [1], tag: 2, collector) == .closed)
             await #expect(throws: MessageFailure.closed) {
                 try await nodes.services[0].request(.ping, [], to: MessageWorld.id(1), timeout: .seconds(1))
             }
-            await nodes.pause(.milliseconds(20))
-            #expect(nodes.world.network.openEndCount == 0)
+            try await nodes.wait(until: "the connections are closed", within: .seconds(1)) {
+                nodes.world.network.openEndCount == 0
+            }
             // The answer comes too late for a connection that has gone.
             for shard in nodes.services[1].shards {
                 let isTaken = await nodes.onLoop(1, shard) { $0.beginReply(holding.places[0]) != nil }

@@ -2,12 +2,13 @@ import Cluster
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 /// Some nodes with nothing but their messages, in a world that follows from a seed.
 ///
 /// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
-final class MessageWorld: @unchecked Sendable {
+final class MessageWorld: Pausing, @unchecked Sendable {
     static let port: UInt16 = 7_000
     static let cluster = UUID(high: 0xC1, low: 0x57)
 

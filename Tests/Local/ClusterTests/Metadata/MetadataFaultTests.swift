@@ -19,8 +19,7 @@ import Testing
     func votersThatLosePowerBetweenTwoAnswersDoNotContradictThemselves(_ seed: UInt64) throws {
         let harness = MetadataHarness(seed: seed, machineCount: 3)
         var generator = SeededGenerator(seed: seed)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         harness.net.lossProbability = 0.2
         harness.net.commitLossProbability = 0.9
         harness.net.longestDelay = .milliseconds(8)

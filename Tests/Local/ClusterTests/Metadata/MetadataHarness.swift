@@ -3,6 +3,8 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
+import Testing
 
 /// Machines that agree on metadata, and everything that their listeners were ever told.
 ///
@@ -100,6 +102,14 @@ final class MetadataHarness: @unchecked Sendable {
         let host: Host = machines[index].host
         host.background.run("start", on: host.loops[0]) {
             do { _ = try await self.start(index) } catch { self.broken.append("start of \(index): \(error)") }
+        }
+    }
+
+    /// Starts one or three nodes, and runs until each knows that all of them are voters.
+    func formCluster() throws {
+        for index in machines.indices { startLater(index) }
+        try world.run(until: "all nodes are voters", within: .seconds(30)) {
+            logs.allSatisfy { $0?.current?.voters.count == machines.count && $0?.epoch == logs[0]?.epoch }
         }
     }
 

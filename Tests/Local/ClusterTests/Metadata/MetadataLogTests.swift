@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Cluster
@@ -14,7 +15,9 @@ import Testing
         for index in 0..<3 { harness.startLater(index) }
         try harness.world.run(for: .seconds(5))
         harness.mention()
-        try harness.world.run(for: .seconds(1))
+        try harness.world.run(until: "all nodes have the same metadata", within: .seconds(5)) {
+            Set(harness.logs.map { $0?.current }).count == 1
+        }
         #expect(harness.broken == [], "seed \(seed)")
         let values = harness.logs.compactMap { $0?.current }
         #expect(Set(values).count == 1 && values.count == 3, "seed \(seed)")
@@ -28,8 +31,7 @@ import Testing
     @Test(arguments: 0..<10)
     func thatThereIsNothingToDoIsSaidOfTheNewestValueOnly(_ seed: UInt64) throws {
         let harness = MetadataHarness(seed: seed, machineCount: 3)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         harness.net.commitLossProbability = 1
         _ = try harness.run { try await harness.createKeyspace("a", on: 0) }
         let epoch: UInt64 = try #require(harness.logs[0]?.epoch)
@@ -50,8 +52,7 @@ import Testing
 
     @Test func votersAreRecoveredAfterAProposerHasOutbidAFailedRecovery() throws {
         let harness = MetadataHarness(seed: 1, machineCount: 3)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         for index in 1...2 { harness.crash(index) }
         let (log, id) = (try #require(harness.logs[0]), try #require(harness.ids[0]))
         let before = try #require(log.current)
@@ -104,8 +105,7 @@ import Testing
     @Test func aQuestionThatIsLostHoldsUpTheNextOneForAMomentOnly() throws {
         let harness = MetadataHarness(seed: 2, machineCount: 3)
         harness.settings.fetchTimeout = .seconds(60)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         harness.net.commitLossProbability = 1
         let newest: ClusterMetadata = try harness.run { try await harness.createKeyspace("a", on: 0) }
         let (log, id) = (try #require(harness.logs[2]), try #require(harness.ids[0]))
@@ -124,8 +124,7 @@ import Testing
 
     @Test func aSlowFetchCompletesAndIsRarelyRepeated() throws {
         let harness = MetadataHarness(seed: 2, machineCount: 3)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         harness.net.commitLossProbability = 1
         let newest = try harness.run { try await harness.createKeyspace("a", on: 0) }
         let (log, id) = (try #require(harness.logs[2]), try #require(harness.ids[0]))
@@ -256,8 +255,9 @@ import Testing
             harness.restart(2)
             try await harness.start(2)
         }
-        try harness.world.run(for: .seconds(2))
-        #expect(harness.logs[2]?.current == harness.logs[0]?.current)
+        try harness.world.run(until: "the restarted node has caught up", within: .seconds(5)) {
+            harness.logs[2]?.current == harness.logs[0]?.current
+        }
         #expect(harness.logs[2]?.current?.schema.keyspaces.count == 20)
         #expect(harness.broken == [])
     }

@@ -9,8 +9,7 @@ import Testing
 @Suite struct MetadataSizeLimitTests {
     @Test func onlyMetadataThatCanBeReadBackIsStored() throws {
         let harness = MetadataHarness(seed: 1, machineCount: 1)
-        harness.startLater(0)
-        try harness.world.run(for: .seconds(5))
+        try harness.formCluster()
         let log = try #require(harness.logs[0])
         func store(_ name: String, mebibytes: Int) throws {
             _ = try harness.run {
@@ -35,10 +34,8 @@ import Testing
 
     @Test func anEditThatCannotBeAppliedIsNotProposed() throws {
         let harness = MetadataHarness(seed: 1, machineCount: 3)
-        for index in 0..<3 { harness.startLater(index) }
-        try harness.world.run(for: .seconds(30))
+        try harness.formCluster()
         let log = try #require(harness.logs[0])
-        try #require(log.current?.voters.count == 3)
         func createType(depth: Int) throws {
             _ = try harness.run {
                 try await log.change(timeout: .seconds(60)) { before in

@@ -3,6 +3,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -50,7 +51,7 @@ import Testing
         let call = LoopCall<Void>("merge", on: shard.loop, of: test.host) { () throws(StorageError) in
             try await test.engine.compact(table: BackgroundCompactionTests.table)
         }
-        while table.sstables.count < 3 + 4 { try await test.host.time.sleep(for: .milliseconds(100)) }
+        try await test.wait(until: "four pieces are done", within: .seconds(20)) { table.sstables.count >= 3 + 4 }
         return call
     }
 

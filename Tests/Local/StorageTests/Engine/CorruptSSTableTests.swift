@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -92,7 +93,7 @@ import Testing
     @Test func whatAFileHasLostComesBackFromOthers() throws {
         try run(after: CorruptSSTableTests.spoilBlock) { test, table, _ in
             _ = try await CorruptSSTableTests.count(test)
-            try await test.host.time.sleep(for: .seconds(1))
+            try await test.waitUntilCorruptionIsExamined()
             let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
             try await test.engine.heal(file) { (lost, _) throws(StorageError) in
                 for key in 0..<300 where lost.contains(CorruptSSTableTests.insert(key).token) {
@@ -144,7 +145,7 @@ import Testing
             let (found, failed) = try await CorruptSSTableTests.count(test)
             #expect(found == 0 && failed == 300)
             await #expect(throws: StorageError.self) { try await test.visible(now: test.host.time.wallSeconds) }
-            try await test.host.time.sleep(for: .seconds(1))
+            try await test.waitUntilCorruptionIsExamined()
             #expect(test.engine.health.setAside.first?.lost == TokenRanges([test.engine.shards[0].tokens]))
             try await CorruptSSTableTests.write(300..<310, to: test)
             let outcome: ScrubOutcome = try await test.engine.scrub(table: CorruptSSTableTests.table)
@@ -169,12 +170,14 @@ import Testing
         host = machine.restart()
         try world.run(on: host.loops[0]) { [host] in
             let test = try await EngineUnderTest.open(CorruptSSTableTests.options(), host: host)
-            try await host.time.sleep(for: .seconds(1))
+            try await test.waitUntilCorruptionIsExamined()
             #expect(try await CorruptSSTableTests.count(test).1 == 300)
             machine.disk.markUnreadable(0..<0, in: path)
             let shard: ShardStore = test.engine.shards[0]
             shard.maintenance.corruption.examineAgain(try #require(shard.table(CorruptSSTableTests.table)))
-            try await host.time.sleep(for: .seconds(1))
+            try await test.wait(until: "the SSTable is readable again", within: .seconds(5)) {
+                test.engine.health.setAside.isEmpty
+            }
             let counted: (found: Int, failed: Int) = try await CorruptSSTableTests.count(test)
             #expect(counted == (300, 0))
             #expect(test.engine.health.setAside.isEmpty && test.engine.health.healedCount == 1)
@@ -216,7 +219,7 @@ import Testing
     @Test func damageThatNobodyKnewOfIsNotPassedOver() throws {
         try run(after: CorruptSSTableTests.spoilBlock) { test, table, disk in
             _ = try await CorruptSSTableTests.count(test)
-            try await test.host.time.sleep(for: .seconds(1))
+            try await test.waitUntilCorruptionIsExamined()
             let file: LiveSSTable = try #require(table.sstables.first)
             let lost: TokenRanges = try #require(table.rangeState.corruptSSTables[file.generation]?.lost)
             disk.flipBit(3, ofByte: file.byteCount / 2, in: file.table.path)

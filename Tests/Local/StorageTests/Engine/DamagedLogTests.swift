@@ -77,7 +77,7 @@ import Testing
         let second: Host = machine.restart()
         try world.run(on: second.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: second)
-            try await second.time.sleep(for: .seconds(1))
+            try await test.waitUntilCorruptionIsExamined()
             let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
             #expect(file.lost == TokenRanges([test.engine.shards[0].tokens]))
             try await test.engine.heal(file) { (_, _) throws(StorageError) in

@@ -3,6 +3,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Storage

@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -90,8 +91,9 @@ import Testing
             }
             let found: Int = try await EngineTests.all(test).count
             machine.disk.faults.capacityByteCount = nil
-            // The flush is tried again by itself.
-            try await host.time.sleep(for: .seconds(3))
+            try await test.wait(until: "the flush is retried", within: .seconds(5)) {
+                try await test.engine.statistics(of: EngineChange.table).sstableCount > 0
+            }
             let files: Int = try await test.engine.statistics(of: EngineChange.table).sstableCount
             return (refused, found, files)
         }

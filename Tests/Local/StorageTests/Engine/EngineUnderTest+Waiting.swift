@@ -1,18 +1,18 @@
 import Environment
+import TestSupport
 import Testing
 
-extension EngineUnderTest {
-    /// Waits until `condition` holds, and fails the test if it does not within `limit` of virtual time.
-    func wait(
-        until goal: String, within limit: Duration, sourceLocation: SourceLocation = #_sourceLocation,
-        _ condition: () -> Bool
-    ) async throws {
-        let pollCount = 100
-        for _ in 0..<pollCount {
-            if condition() { return }
-            try await host.time.sleep(for: limit / pollCount)
+@testable import Storage
+
+extension EngineUnderTest: Pausing {
+    func pause(_ duration: Duration) async throws {
+        try await host.time.sleep(for: duration)
+    }
+
+    /// Waits until an SSTable is quarantined, and the lost tokens of every such SSTable are known.
+    func waitUntilCorruptionIsExamined() async throws {
+        try await wait(until: "the corruption is examined", within: .seconds(5)) {
+            !engine.health.setAside.isEmpty && engine.health.setAside.allSatisfy { $0.lost != nil }
         }
-        let isReached: Bool = condition()
-        try #require(isReached, "waited \(limit) in vain until \(goal)", sourceLocation: sourceLocation)
     }
 }

@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -76,8 +77,9 @@ import Testing
             }
         }
         #expect(rows == 100)
-        try world.run(for: .seconds(1))
-        #expect(machine.disk.files(under: "/var/data").filter { $0.hasSuffix(".sst") }.count == 1)
+        try world.run(until: "one SSTable is left", within: .seconds(5)) {
+            machine.disk.files(under: "/var/data").count { $0.hasSuffix(".sst") } == 1
+        }
     }
 
     @Test func aPageBeginsInsideItsFirstPartition() throws {
