@@ -1,6 +1,6 @@
 package import Primitives
 
-/// Field encodings shared by the messages and records of materialized views and change feeds.
+/// Field encodings shared by internode messages and stored records.
 extension ByteWriter {
     package mutating func writeIdentifier(_ id: UUID) { write(id.bytes) }
 

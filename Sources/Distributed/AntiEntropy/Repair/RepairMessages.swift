@@ -24,8 +24,7 @@ package struct RepairScope: Hashable, Sendable {
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
-        let high: UInt64 = try reader.readUInt64()
-        self.table = UUID(high: high, low: try reader.readUInt64())
+        self.table = try reader.readIdentifier()
         let first = Token(try reader.readInt64())
         let last = Token(try reader.readInt64())
         guard first <= last else { throw .invalid(offset: reader.offset, what: "an empty token range") }
@@ -296,8 +295,7 @@ package struct RepairMark: Hashable, Sendable {
         self.isFinal = try reader.readUInt8() != 0
         self.owners = []
         for _ in 0..<(try reader.readUInt8()) {
-            let high: UInt64 = try reader.readUInt64()
-            owners.append(NodeID(UUID(high: high, low: try reader.readUInt64())))
+            owners.append(NodeID(try reader.readIdentifier()))
         }
         self.session = reader.isAtEnd ? nil : try reader.readUInt64()
     }
@@ -380,8 +378,7 @@ package struct FetchRequest: Equatable, Sendable {
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        let high: UInt64 = try reader.readUInt64()
-        self.table = UUID(high: high, low: try reader.readUInt64())
+        self.table = try reader.readIdentifier()
         self.entries = []
         while !reader.isAtEnd {
             let token = Token(try reader.readInt64())

@@ -284,8 +284,7 @@ package final class RepairReplica: Sendable {
 
     private func apply(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         var reader = ByteReader(body.span.bytes)
-        let high: UInt64 = try reader.readUInt64()
-        let table = UUID(high: high, low: try reader.readUInt64())
+        let table: UUID = try reader.readIdentifier()
         let span = try TruncationSpan(from: &reader)
         await node.observeTruncation(span, of: table)
         let ticket = WriteTicket(.repair, truncation: span.oldest)

@@ -99,10 +99,10 @@ extension StreamMessages.Open {
 
     package init(_ body: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(body.span.bytes)
-        session = try reader.readUUID()
+        session = try reader.readIdentifier()
         epoch = try reader.readUInt64()
-        table = try reader.readUUID()
-        pull = try reader.readUUID()
+        table = try reader.readIdentifier()
+        pull = try reader.readIdentifier()
         let byteCount = Int(try reader.readUInt32())
         guard byteCount <= 1_024 else { throw .invalid(offset: reader.offset, what: "the title is too long") }
         let bytes: [UInt8] = try reader.readArray(byteCount)
@@ -153,7 +153,7 @@ extension StreamMessages.Opened {
             files.append(
                 OfferedFile(
                     number: number, byteCount: Int(clamping: byteCount), rowCount: Int(clamping: rowCount),
-                    tokens: tokens, fingerprint: try reader.readUUID()))
+                    tokens: tokens, fingerprint: try reader.readIdentifier()))
         }
         truncation = try reader.readInt64()
         watermarks = try TokenTimeMap(from: &reader)
@@ -198,7 +198,7 @@ extension StreamMessages.FilePiece {
 
     package init(_ body: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(body.span.bytes)
-        session = try reader.readUUID()
+        session = try reader.readIdentifier()
         number = try reader.readUInt32()
         offset = try reader.readUInt64()
         byteCount = try reader.readUInt32()
@@ -233,7 +233,7 @@ extension StreamMessages.Rows {
 
     package init(_ body: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(body.span.bytes)
-        session = try reader.readUUID()
+        session = try reader.readIdentifier()
         lane = try reader.readUInt32()
         sequence = try reader.readUInt32()
         confirmed = try reader.readUInt32()
@@ -277,11 +277,6 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    fileprivate mutating func readUUID() throws(DecodingError) -> UUID {
-        let high: UInt64 = try readUInt64()
-        return UUID(high: high, low: try readUInt64())
-    }
-
     fileprivate mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
         let first: Int64 = try readInt64()
         let last: Int64 = try readInt64()

@@ -91,8 +91,7 @@ package struct HintBatch: Hashable, Sendable {
         guard format == HintBatch.format || format == HintBatch.formatWithTickets else {
             throw .invalid(offset: 0, what: "unknown format version")
         }
-        let high: UInt64 = try reader.readUInt64()
-        self.target = NodeID(UUID(high: high, low: try reader.readUInt64()))
+        self.target = NodeID(try reader.readIdentifier())
         let count = Int(try reader.readUInt16())
         guard count <= HintBatch.maximumCount else {
             throw .invalid(offset: reader.offset, what: "a count that is out of range")

@@ -37,8 +37,7 @@ extension HintInventory {
         var reader = ByteReader(payload.span.bytes)
         self.init(isClosed: try reader.readUInt8() == 1)
         while !reader.isAtEnd {
-            let high: UInt64 = try reader.readUInt64()
-            let target = NodeID(UUID(high: high, low: try reader.readUInt64()))
+            let target = NodeID(try reader.readIdentifier())
             let name = HintFileName(target: target, number: try reader.readUInt64())
             byteCounts[name] = Int(clamping: try reader.readUInt64())
         }

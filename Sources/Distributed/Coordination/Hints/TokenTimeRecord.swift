@@ -102,8 +102,7 @@ package final class TokenTimeRecord: Sendable {
         var tables: [UUID: TokenTimeMap] = [:]
         var reader = ByteReader(payload.span.bytes)
         while !reader.isAtEnd {
-            let high: UInt64 = try reader.readUInt64()
-            let table = UUID(high: high, low: try reader.readUInt64())
+            let table: UUID = try reader.readIdentifier()
             tables[table] = try TokenTimeMap(from: &reader)
         }
         return tables

@@ -8,15 +8,6 @@ import Storage
 /// Partition and range deletions come first, so that nothing they cover is visible in between. A row is split into
 /// cells only if it alone exceeds the limit. A cell is never split, so a piece with one cell can exceed the limit.
 package struct MutationSplitter {
-    private struct Piece {
-        var deletion: Deletion = .none
-        var staticRow: [UInt8] = []
-        var rows: [(clustering: [UInt8], body: [UInt8])] = []
-        var ranges: [RangeDeletion] = []
-        /// The encoded size, excluding the mutation header.
-        var byteCount = 0
-    }
-
     /// Table, token, key length, flags and two counts; the lengths in a row; the lengths and the deletion of a range.
     private static let overhead: (mutation: Int, row: Int, range: Int) = (35, 8, 24)
 
@@ -25,7 +16,9 @@ package struct MutationSplitter {
     private let key: [UInt8]
     /// The bytes available for the contents of a piece.
     private let capacity: Int
-    private var piece = Piece()
+    private var piece: MutationContent = MutationContent()
+    /// The encoded size of the current piece, excluding the mutation header.
+    private var pieceByteCount: Int = 0
     private var pieces: [[UInt8]] = []
 
     /// Returns the mutation itself if it has at most `byteLimit` bytes, otherwise its pieces in the order to apply them.
@@ -37,7 +30,8 @@ package struct MutationSplitter {
             table: reader.table, token: reader.token, key: key, room: byteLimit - overhead.mutation - key.count)
         let staticRow = [UInt8](copying: reader.staticRow)
         if !reader.partitionDeletion.isNone {
-            splitter.piece = Piece(deletion: reader.partitionDeletion, byteCount: 16)
+            splitter.piece = MutationContent(deletion: reader.partitionDeletion)
+            splitter.pieceByteCount = 16
         }
         var rows: [(clustering: [UInt8], body: [UInt8])] = []
         while let row = try reader.nextRow() {
@@ -101,34 +95,15 @@ package struct MutationSplitter {
 
     /// Reserves space in the current piece, or starts a new piece if it is full.
     private mutating func reserve(_ byteCount: Int) {
-        if piece.byteCount + byteCount > capacity { endPiece() }
-        piece.byteCount += byteCount
+        if pieceByteCount + byteCount > capacity { endPiece() }
+        pieceByteCount += byteCount
     }
 
     private mutating func endPiece() {
-        guard piece.byteCount > 0 else { return }
-        let (ended, key): (Piece, [UInt8]) = (piece, key)
-        piece = Piece()
-        var writer = ByteWriter(capacity: MutationSplitter.overhead.mutation + key.count + ended.byteCount)
-        var mutation = MutationWriter(table: table, token: token, key: key.span.bytes, to: &writer)
-        if !ended.deletion.isNone { mutation.partitionDeletion(ended.deletion, to: &writer) }
-        if !ended.staticRow.isEmpty {
-            let start: Int = mutation.beginStaticRow(&writer)
-            writer.write(ended.staticRow)
-            mutation.endBody(start, &writer)
-        }
-        mutation.beginRows(&writer)
-        for row in ended.rows {
-            let start: Int = mutation.beginRow(clustering: row.clustering.span.bytes, to: &writer)
-            writer.write(row.body)
-            mutation.endBody(start, &writer)
-        }
-        mutation.beginRanges(&writer)
-        for range in ended.ranges {
-            mutation.range(start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &writer)
-        }
-        mutation.finish(&writer)
-        pieces.append(writer.array())
+        guard pieceByteCount > 0 else { return }
+        let byteCount: Int = MutationSplitter.overhead.mutation + key.count + pieceByteCount
+        pieces.append(piece.encoded(table: table, token: token, key: key, capacity: byteCount))
+        (piece, pieceByteCount) = (MutationContent(), 0)
     }
 }
 

@@ -93,18 +93,8 @@ package struct PageRepair {
         return first
     }
 
-    /// What one replica is missing of a partition.
-    private struct Missing {
-        var deletion: Deletion = .none
-        var staticRow: [UInt8] = []
-        var rows: [(clustering: [UInt8], body: [UInt8])] = []
-        var ranges: [RangeDeletion] = []
-
-        var isEmpty: Bool { deletion.isNone && staticRow.isEmpty && rows.isEmpty && ranges.isEmpty }
-    }
-
     private mutating func repairPartition(_ token: Token, _ key: [UInt8], _ active: [Bool]) throws(StorageError) {
-        var missing: [Missing] = cursors.map { _ in Missing() }
+        var missing: [MutationContent] = cursors.map { _ in MutationContent() }
         var deletion: Deletion = .none
         var ranges = RangeDeletions()
         for index in cursors.indices where active[index] {
@@ -127,12 +117,12 @@ package struct PageRepair {
         if !merged.isEmpty { for index in differing { missing[index].staticRow = merged } }
         try repairRows(active, deletion, ranges, &missing)
         for index in cursors.indices where !missing[index].isEmpty {
-            repairs[index].append(encode(missing[index], token, key))
+            repairs[index].append(missing[index].encoded(table: table, token: token, key: key))
         }
     }
 
     private func repairRows(
-        _ active: [Bool], _ deletion: Deletion, _ ranges: RangeDeletions, _ missing: inout [Missing]
+        _ active: [Bool], _ deletion: Deletion, _ ranges: RangeDeletions, _ missing: inout [MutationContent]
     ) throws(StorageError) {
         var onRow: [Bool] = cursors.map { _ in false }
         for index in cursors.indices where active[index] { onRow[index] = isReady(cursors[index].nextRow()) }
@@ -199,29 +189,6 @@ package struct PageRepair {
         if row.isEmpty { return row }
         var writer = ByteWriter(capacity: row.count)
         try RowPurge.purge(row.span.bytes, now: .min, graceStart: .min, purgeableBefore: .min, to: &writer)
-        return writer.array()
-    }
-
-    private func encode(_ missing: Missing, _ token: Token, _ key: [UInt8]) -> [UInt8] {
-        var writer = ByteWriter()
-        var mutation = MutationWriter(table: table, token: token, key: key.span.bytes, to: &writer)
-        if !missing.deletion.isNone { mutation.partitionDeletion(missing.deletion, to: &writer) }
-        if !missing.staticRow.isEmpty {
-            let start: Int = mutation.beginStaticRow(&writer)
-            writer.write(missing.staticRow)
-            mutation.endBody(start, &writer)
-        }
-        mutation.beginRows(&writer)
-        for row in missing.rows {
-            let start: Int = mutation.beginRow(clustering: row.clustering.span.bytes, to: &writer)
-            writer.write(row.body)
-            mutation.endBody(start, &writer)
-        }
-        mutation.beginRanges(&writer)
-        for range in missing.ranges {
-            mutation.range(start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &writer)
-        }
-        mutation.finish(&writer)
         return writer.array()
     }
 }

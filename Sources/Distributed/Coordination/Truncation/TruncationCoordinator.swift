@@ -94,8 +94,7 @@ package final class TruncationCoordinator: Sendable {
     private static func request(_ body: [UInt8]) throws -> (UUID, Int64) {
         do throws(DecodingError) {
             var reader = ByteReader(body.span.bytes)
-            let high: UInt64 = try reader.readUInt64()
-            let table = UUID(high: high, low: try reader.readUInt64())
+            let table: UUID = try reader.readIdentifier()
             return (table, try reader.readInt64())
         } catch { throw Refusal(code: malformedCode, reason: "\(error)") }
     }

@@ -72,8 +72,7 @@ package final class TruncationTimes: Sendable {
         let hasStamps: Bool = payload.count % 8 == 1
         if hasStamps, try reader.readUInt8() != format { throw .invalid(offset: 0, what: "an unknown format") }
         while !reader.isAtEnd {
-            let high: UInt64 = try reader.readUInt64()
-            let table = UUID(high: high, low: try reader.readUInt64())
+            let table: UUID = try reader.readIdentifier()
             var entry = Entry(microseconds: try reader.readInt64())
             if hasStamps { entry.begun = try reader.readInt64() }
             // A node that crashed midway never acknowledged the truncation, so it is safe to treat as finished.

@@ -33,7 +33,7 @@ struct ViewBatch: Equatable, Sendable {
 extension ViewBatch {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
-        base = UUID(high: try reader.readUInt64(), low: try reader.readUInt64())
+        base = try reader.readIdentifier()
         baseToken = Token(try reader.readInt64())
         ticket = WriteTicket(
             .client, schemaEpoch: try reader.readUInt64(), truncation: try reader.readInt64(),
