@@ -104,7 +104,7 @@ package struct AdminClient: Sendable {
     /// Runs a long operation on the node.
     ///
     /// - Parameters:
-    ///   - hear: called with each progress report, on a loop of the host.
+    ///   - onProgress: called with each progress report, on a loop of the host.
     ///   - isEnough: whether the caller can stop waiting after this report. The operation keeps running.
     /// - Returns: the final report, or the one that satisfied `isEnough`.
     /// - Throws: also if the connection closes before the operation finishes. The operation keeps running.
@@ -192,27 +192,27 @@ package struct AdminClient: Sendable {
         // A name may resolve to both IPv4 and IPv6 addresses while the node listens on only one of them.
         for address in try await addresses() {
             let loop: any Loop = host.loops[0]
-            let conversation = AdminExchange(
+            let adminExchange = AdminExchange(
                 request.bytes(authority: authority ?? address.description), on: loop, idleTimeout: idleTimeout,
                 onLine: onLine)
             do throws(AdminClientError) {
-                try await connect(conversation, to: address, on: loop)
+                try await connect(adminExchange, to: address, on: loop)
             } catch {
                 guard case .refused = error else { throw error }
                 failure = error
                 continue
             }
-            return await withUnsafeContinuation { continuation in loop.execute { conversation.wait(continuation) } }
+            return await withUnsafeContinuation { continuation in loop.execute { adminExchange.wait(continuation) } }
         }
         throw failure
     }
 
     private func connect(
-        _ conversation: AdminExchange, to address: SocketAddress, on loop: any Loop
+        _ adminExchange: AdminExchange, to address: SocketAddress, on loop: any Loop
     ) async throws(AdminClientError) {
         do throws(NetworkError) {
             _ = try await host.network.connect(to: address, on: loop, security: security, timeout: timeout) {
-                conversation
+                adminExchange
             }
         } catch {
             switch error {

@@ -100,7 +100,7 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
         switch next {
         case .incomplete: break
         case .response(let response): finish(.response(response))
-        case .mute: finish(.noResponse)
+        case .noResponse: finish(.noResponse)
         case .malformed(let reason): finish(.malformed(reason))
         }
     }

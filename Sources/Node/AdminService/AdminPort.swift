@@ -53,18 +53,18 @@ package final class AdminPort: NodeManagement {
     ) async throws -> AdminServer? {
         let port: Int = configuration[.adminPort]
         if port < 0 { return nil }
-        let wanted: SocketAddress = try await address(configuration, port, host)
+        let bindAddress: SocketAddress = try await address(configuration, port, host)
         let ports = PortSecurity(configuration, host, log, administration.certificates)
         let security: (any TransportSecurity)? = try await ports.admin()
         let server: AdminServer
         do {
             server = try await AdminServer.start(
-                at: wanted,
+                at: bindAddress,
                 with: AdminRoutes(administration, access: try await access(configuration, host), roles: roles),
                 security: security, on: host)
         } catch NetworkError.addressInUse {
             throw ConfigurationError(
-                "The admin address \(wanted) is in use: another node may be running. Change admin_address or "
+                "The admin address \(bindAddress) is in use: another node may be running. Change admin_address or "
                     + "admin_port.")
         }
         log.info(
@@ -80,15 +80,15 @@ package final class AdminPort: NodeManagement {
         let port: Int = configuration[.probePort]
         if port < 0 { return nil }
         let name: String = configuration[.probeAddress]
-        let wanted: SocketAddress = try await NodeAddresses.resolve(
+        let bindAddress: SocketAddress = try await NodeAddresses.resolve(
             name.isEmpty ? configuration[.listenAddress] : name, port, host)
         do {
-            let probes: AdminServer = try await AdminServer.start(at: wanted, with: .probes(administration), on: host)
+            let probes: AdminServer = try await AdminServer.start(at: bindAddress, with: .probes(administration), on: host)
             log.info("Starting listening for probes", metadata: ["probe.address": "\(probes.address)"])
             return probes
         } catch NetworkError.addressInUse {
             throw ConfigurationError(
-                "The probe address \(wanted) is in use. Change probe_address or probe_port.")
+                "The probe address \(bindAddress) is in use. Change probe_address or probe_port.")
         }
     }
 
@@ -159,12 +159,12 @@ package final class AdminPort: NodeManagement {
     {
         let text: String = configuration[.adminAddress]
         if !text.isEmpty {
-            let wanted = try await NodeAddresses.resolve(text, port, host)
-            if wanted.isLoopback { return wanted }
+            let bindAddress = try await NodeAddresses.resolve(text, port, host)
+            if bindAddress.isLoopback { return bindAddress }
             var required: [SettingKey<String>] = [.adminTLSCertificate, .adminTLSKey]
             if !configuration[.adminRoles] { required.append(.adminPasswordFile) }
             let missing: [String] = required.filter { configuration[$0].isEmpty }.map(\.name)
-            if missing.isEmpty { return wanted }
+            if missing.isEmpty { return bindAddress }
             throw ConfigurationError(
                 "The admin_address \(text) is reachable from other machines, which requires encryption and "
                     + "authentication: also set \(missing.joined(separator: ", ")), or use a loopback address.")

@@ -60,13 +60,13 @@ package final class AdminRoles: Sendable {
             if case .overloaded = error { return .failure(status: 503, reason: error.message + ".") }
             return .failure(status: 401, reason: error.message + ".")
         }
-        guard let actor = authenticator.principal(role) else {
+        guard let principal = authenticator.principal(role) else {
             return .failure(status: 401, reason: "The role \(role) no longer exists.")
         }
         caller.role = role
         // Without an authorizer, only superusers are allowed.
         let permissions: PermissionSet =
-            actor.enforcesPermissions || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
+            principal.enforcesPermissions || principal.isSuperuser ? principal.permissions(on: .allBeans) : []
         let isAllowed: Bool =
             changes ? permissions.contains(.execute) : !permissions.isDisjoint(with: [.select, .describe, .execute])
         if isAllowed { return nil }

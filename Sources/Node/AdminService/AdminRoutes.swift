@@ -60,11 +60,11 @@ package struct AdminRoutes: Sendable {
         }
         let named: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
         if let access, !AdminRoutes.open.contains(request.path), !access.admits(request) {
-            let isAsked: Bool = request.header("authorization") == nil
-            if !isAsked { node.auditor?.didRejectLogin(named, from: caller.address) }
+            let lacksCredentials: Bool = request.header("authorization") == nil
+            if !lacksCredentials { node.auditor?.didRejectLogin(named, from: caller.address) }
             return .failure(
                 status: 401,
-                reason: isAsked ? "A username and a password are required." : "The username or password is incorrect.")
+                reason: lacksCredentials ? "A username and a password are required." : "The username or password is incorrect.")
         }
         var caller: AdminCaller = caller
         if let roles, !AdminRoutes.open.contains(request.path),
@@ -161,8 +161,8 @@ package struct AdminRoutes: Sendable {
                 let wait: Int = try request.number("wait", defaultValue: 0, in: 0...3_600)
                 return switch try await node.stopAdvisor.stopAdvice(within: .seconds(wait)) {
                 case .yes: .json(.record(["may_stop": .boolean(true)]))
-                case .notNow(let reason): .failure(status: 503, reason: reason)
-                case .notWithoutLoss(let reason): .failure(status: 409, reason: reason)
+                case .temporarilyUnsafe(let reason): .failure(status: 503, reason: reason)
+                case .alwaysUnsafe(let reason): .failure(status: 409, reason: reason)
                 }
             },
             .get("/version") { (_) throws(AdminFailure) in await node.nodeStatus.version().json },

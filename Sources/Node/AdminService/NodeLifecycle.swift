@@ -11,16 +11,16 @@ final class NodeLifecycle: Sendable {
         case stopping
     }
 
-    private let life = Mutex(LifecycleState.starting)
+    private let state = Mutex(LifecycleState.starting)
 
-    fileprivate var now: LifecycleState { life.withLock { $0 } }
+    fileprivate var now: LifecycleState { state.withLock { $0 } }
 
     func started(_ parts: Node.Parts) {
-        life.withLock { $0 = .running(parts) }
+        state.withLock { $0 = .running(parts) }
     }
 
     func nodeWillStop() {
-        life.withLock { $0 = .stopping }
+        state.withLock { $0 = .stopping }
     }
 }
 

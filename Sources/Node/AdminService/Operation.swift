@@ -19,7 +19,7 @@ package final class Operation: Sendable {
         var activity: String?
         var reason: String?
         var result: JSONValue = .null
-        var endedAt: UInt64?
+        var endedAtNanoseconds: UInt64?
         var isStopRequested = false
         var measure: (@Sendable () async -> (done: Int, total: Int)?)?
         var stop: (@Sendable () async throws -> Void)?
@@ -29,94 +29,94 @@ package final class Operation: Sendable {
     package let name: String
     private let time: any TimeSource
     private let startedMilliseconds: Int64
-    private let startedAt: UInt64
-    private let life = Mutex(OperationState())
+    private let startedAtNanoseconds: UInt64
+    private let status = Mutex(OperationState())
 
     init(_ name: String, id: UUID, time: any TimeSource) {
         self.id = id
         self.name = name
         self.time = time
-        self.startedAt = time.monotonicNanoseconds
+        self.startedAtNanoseconds = time.monotonicNanoseconds
         self.startedMilliseconds = time.wallMicroseconds / 1_000
     }
 
     // MARK: For the task
 
     package func note(done: Int, of total: Int, unit: String = "bytes") {
-        life.withLock { life in
-            life.done = done
-            life.total = total
-            life.unit = unit
+        status.withLock { status in
+            status.done = done
+            status.total = total
+            status.unit = unit
         }
     }
 
     /// Sets the description of the current activity.
     package func note(_ activity: String) {
-        life.withLock { $0.activity = activity }
+        status.withLock { $0.activity = activity }
     }
 
     /// Sets a callback that returns the progress in bytes.
     package func measure(_ measure: @escaping @Sendable () async -> (done: Int, total: Int)?) {
-        life.withLock { $0.measure = measure }
+        status.withLock { $0.measure = measure }
     }
 
     /// Sets a callback that stops the task early. It throws if the task cannot be stopped.
     package func whenStopped(_ stop: @escaping @Sendable () async throws -> Void) {
-        life.withLock { $0.stop = stop }
+        status.withLock { $0.stop = stop }
     }
 
     /// Whether a stop was requested. The task checks this between steps.
-    package var isStopRequested: Bool { life.withLock(\.isStopRequested) }
+    package var isStopRequested: Bool { status.withLock(\.isStopRequested) }
 
     func end(_ state: OperationReport.State, reason: String? = nil, result: JSONValue = .null) {
-        life.withLock { life in
-            life.state = state
-            life.reason = reason
-            life.result = result
-            life.activity = nil
-            life.measure = nil
-            life.stop = nil
-            if state == .done, life.total > 0 { life.done = life.total }
-            life.endedAt = time.monotonicNanoseconds
+        status.withLock { status in
+            status.state = state
+            status.reason = reason
+            status.result = result
+            status.activity = nil
+            status.measure = nil
+            status.stop = nil
+            if state == .done, status.total > 0 { status.done = status.total }
+            status.endedAtNanoseconds = time.monotonicNanoseconds
         }
     }
 
     // MARK: For observers
 
-    var hasEnded: Bool { life.withLock { $0.state != .running } }
+    var hasEnded: Bool { status.withLock { $0.state != .running } }
 
     /// Asks the task to stop.
     ///
     /// - Throws: the reason why it cannot be stopped.
     func stop() async throws {
-        let stop = life.withLock { life in
-            life.isStopRequested = true
-            return life.stop
+        let stop = status.withLock { status in
+            status.isStopRequested = true
+            return status.stop
         }
         try await stop?()
     }
 
     /// Refreshes the progress and returns a report.
     func currentReport() async -> OperationReport {
-        let measure = life.withLock { $0.measure }
+        let measure = status.withLock { $0.measure }
         if let found = await measure?() {
-            life.withLock { life in
-                guard life.state == .running else { return }
-                life.done = found.done
-                life.total = found.total
+            status.withLock { status in
+                guard status.state == .running else { return }
+                status.done = found.done
+                status.total = found.total
             }
         }
         return report
     }
 
     var report: OperationReport {
-        let life: OperationState = life.withLock { $0 }
-        let end: UInt64 = life.endedAt ?? time.monotonicNanoseconds
+        let status: OperationState = status.withLock { $0 }
+        let end: UInt64 = status.endedAtNanoseconds ?? time.monotonicNanoseconds
         return OperationReport(
-            id: id.description, name: name, state: life.state, done: life.done, total: life.total, unit: life.unit,
+            id: id.description, name: name, state: status.state, done: status.done, total: status.total, unit: status.unit,
             startedMilliseconds: Int(startedMilliseconds),
-            durationMilliseconds: Int(clamping: (end &- startedAt) / 1_000_000), activity: life.activity,
-            reason: life.reason, result: life.result)
+            durationMilliseconds: Int(clamping: (end &- startedAtNanoseconds) / 1_000_000), activity: status.activity,
+            reason: status.reason, result: status.result)
     }
 }
 

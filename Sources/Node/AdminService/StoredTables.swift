@@ -76,8 +76,8 @@ extension PartsSource {
             return chosen
         }
         guard names.isEmpty else { throw .invalid("The parameter keyspace is required.") }
-        let namesNone: Bool = request.parameters("tables").isEmpty && request.parameters("keyspaces").isEmpty
-        return namesNone ? StoredTables.all(in: schema) : chosen
+        let namesNoTable: Bool = request.parameters("tables").isEmpty && request.parameters("keyspaces").isEmpty
+        return namesNoTable ? StoredTables.all(in: schema) : chosen
     }
 
     /// The one table that a request names.

@@ -107,8 +107,8 @@ package final class ArchiveBuffer: Sendable {
             let batch: Batch = lane.state.withLock { state in
                 if !state.records.isEmpty { _ = seal(&state) }
                 let batch: Batch = state.batch
-                let isSetBack: Bool = batch.latest > clock.current + ArchiveBuffer.clockToleranceMicroseconds
-                state.batch = Batch(latest: max(microseconds + 1, isSetBack ? 0 : batch.latest))
+                let isClockSetBack: Bool = batch.latest > clock.current + ArchiveBuffer.clockToleranceMicroseconds
+                state.batch = Batch(latest: max(microseconds + 1, isClockSetBack ? 0 : batch.latest))
                 return batch
             }
             all.blocks += batch.blocks
@@ -127,8 +127,8 @@ package final class ArchiveBuffer: Sendable {
         let isReadable: Bool = state.records.count <= ArchiveSegment.maximumBlockByteCount
         let block: [UInt8] = ArchiveSegment.block(of: state.records)
         state.records.removeAll(keepingAtMost: 4 * ArchiveBuffer.blockByteCount)
-        let taken: Int = usedByteCount.add(block.count, ordering: .relaxed).newValue
-        guard isReadable, taken <= byteLimit.load(ordering: .relaxed) else {
+        let totalByteCount: Int = usedByteCount.add(block.count, ordering: .relaxed).newValue
+        guard isReadable, totalByteCount <= byteLimit.load(ordering: .relaxed) else {
             release(block.count)
             state.batch.lostFrom = min(state.batch.lostFrom, state.recordsFrom)
             return true

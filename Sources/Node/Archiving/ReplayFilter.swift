@@ -15,7 +15,7 @@ package struct ReplayFilter {
     private let times: Range<Int64>
     private var tables: [UUID: Table] = [:]
 
-    /// - Parameter wanted: the tokens to replay, by table ID. Other tables are skipped.
+    /// - Parameter tokens: the tokens to replay, by table ID. Other tables are skipped.
     package init(_ definitions: [TableDefinition], wanted: [UUID: TokenRanges], times: Range<Int64>) {
         self.times = times
         for table in definitions {

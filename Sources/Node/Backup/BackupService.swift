@@ -130,7 +130,7 @@ package final class BackupService: Sendable {
             return BackupProgress(doneByteCount: count, totalByteCount: count, note: job.outcome.message)
         }
         do {
-            if let other = try context.current().obstacle(of: job) {
+            if let other = try context.current().blockingJob(of: job) {
                 return BackupProgress(note: "waiting for job \(other.id), which uses the same destination")
             }
             return try BackupProgress(
@@ -185,20 +185,20 @@ package final class BackupService: Sendable {
     package func schedules() throws -> [BackupSchedule] { try context.current().schedules() }
 
     /// Creates a schedule. Its first backup starts immediately.
-    package func create(_ wanted: BackupSchedule, ifNotExists: Bool) async throws {
-        try wanted.validate()
-        try context.destinations.require(wanted.destination)
+    package func create(_ requested: BackupSchedule, ifNotExists: Bool) async throws {
+        try requested.validate()
+        try context.destinations.require(requested.destination)
         try await context.change { metadata in
-            guard try metadata.schedule(wanted.name) == nil else {
+            guard try metadata.schedule(requested.name) == nil else {
                 if ifNotExists { return }
-                throw BackupError.invalid("The backup schedule \(wanted.name) exists already.")
+                throw BackupError.invalid("The backup schedule \(requested.name) exists already.")
             }
             guard try metadata.schedules().count < BackupService.maximumScheduleCount else {
                 throw BackupError.invalid(
                     "A cluster has at most \(BackupService.maximumScheduleCount) backup schedules.")
             }
-            try BackupCatalog(of: metadata, scope: wanted.scope).require(wanted.scope)
-            var schedule: BackupSchedule = wanted
+            try BackupCatalog(of: metadata, scope: requested.scope).require(requested.scope)
+            var schedule: BackupSchedule = requested
             schedule.createdMicroseconds = context.now
             schedule.nextMicroseconds = schedule.createdMicroseconds
             metadata.store(schedule)

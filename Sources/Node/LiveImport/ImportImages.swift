@@ -40,7 +40,7 @@ struct ImportImages: Sendable {
 
     /// - Throws: `CoordinationFailure` if a read at QUORUM fails.
     func attached(to writes: [PartitionWrite], timeoutMilliseconds: UInt32) async throws -> [PartitionWrite] {
-        let works: [LoopWork<PartitionWrite, any Error>] = writes.map { write in
+        let imageReads: [LoopWork<PartitionWrite, any Error>] = writes.map { write in
             let mutation: [UInt8] = write.mutation
             let index: Int = parts.group.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)
             return LoopWork<PartitionWrite, any Error>("read images", on: parts.host.loops[index], of: parts.host) {
@@ -58,7 +58,7 @@ struct ImportImages: Sendable {
             }
         }
         var outcomes: [Result<PartitionWrite, any Error>] = []
-        for work in works {
+        for work in imageReads {
             do { outcomes.append(.success(try await work.value())) } catch { outcomes.append(.failure(error)) }
         }
         return try outcomes.map { try $0.get() }

@@ -17,7 +17,7 @@ import Views
 
 /// The running node's cluster, as the target of an import.
 package final class LiveImportTarget: ImportTarget {
-    private struct BegunTable: Sendable {
+    private struct TableImport: Sendable {
         /// Receives no files. It only detects whether the table was truncated or dropped since the import started.
         let ingest: TableIngest
         let hold: ImportHold
@@ -26,7 +26,7 @@ package final class LiveImportTarget: ImportTarget {
         let truncation: Int64
     }
 
-    private let begun: Mutex<[BegunTable]> = Mutex([])
+    private let tableImports: Mutex<[TableImport]> = Mutex([])
     private let parts: any ImportParts
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
@@ -57,12 +57,12 @@ package final class LiveImportTarget: ImportTarget {
         let changes: any SchemaStatements = parts.group.executors[0].node.schemaChanges
         for piece in StatementSplitter.split(CreateStatementText.snapshotSchema(table)).pieces {
             var statement: Statement = try CQLParser.parse(piece.text).statement
-            var unsaid: Set<String> = table.id.high == 0 ? ["id"] : []
-            if table.options.compaction.isEmpty { unsaid.insert("compaction") }
+            var omittedOptions: Set<String> = table.id.high == 0 ? ["id"] : []
+            if table.options.compaction.isEmpty { omittedOptions.insert("compaction") }
             // Skip indexes until the whole cluster supports them.
             if case .createIndex = statement, (parts.metadata.current?.formats ?? .first) < .indexes { continue }
-            if !unsaid.isEmpty, case .createTable(let create) = statement {
-                statement = .createTable(create.reduced(keepsCompactStorage: true) { !unsaid.contains($0.name) })
+            if !omittedOptions.isEmpty, case .createTable(let create) = statement {
+                statement = .createTable(create.reduced(keepsCompactStorage: true) { !omittedOptions.contains($0.name) })
             }
             do {
                 _ = try await changes.apply(
@@ -74,7 +74,7 @@ package final class LiveImportTarget: ImportTarget {
     }
 
     package func begin(_ table: UUID) async throws {
-        if begun.withLock({ $0.contains { $0.ingest.tableID == table } }) {
+        if tableImports.withLock({ $0.contains { $0.ingest.tableID == table } }) {
             _ = try await ticket(for: table)
             return
         }
@@ -93,14 +93,14 @@ package final class LiveImportTarget: ImportTarget {
         }
         let hold: ImportHold = parts.importHold(of: table)
         try await hold.begin()
-        begun.withLock {
-            $0.append(BegunTable(ingest: ingest, hold: hold, startMicroseconds: start, truncation: truncation))
+        tableImports.withLock {
+            $0.append(TableImport(ingest: ingest, hold: hold, startMicroseconds: start, truncation: truncation))
         }
     }
 
     package func end() async {
-        await ImportHold.end(begun.withLock { $0.map(\.hold) })
-        for table in begun.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
+        await ImportHold.end(tableImports.withLock { $0.map(\.hold) })
+        for table in tableImports.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
     }
 
     /// Dates rows at the start of the import, so that replicas reject them after any later truncation. Such a
@@ -108,7 +108,7 @@ package final class LiveImportTarget: ImportTarget {
     ///
     /// - Throws: if the table has been truncated or dropped on this node since then.
     private func ticket(for table: UUID) async throws -> WriteTicket {
-        let found: BegunTable? = begun.withLock { $0.first { $0.ingest.tableID == table } }
+        let found: TableImport? = tableImports.withLock { $0.first { $0.ingest.tableID == table } }
         try await (found?.ingest.check() ?? .dropped).requireLive()
         let truncations: TruncationTimes = parts.coordination.parts.truncations
         let limit: Int64 = found?.truncation ?? 0
@@ -151,7 +151,7 @@ package final class LiveImportTarget: ImportTarget {
                 failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
             }
             guard let failure = failures.compactMap({ $0 }).first else { return }
-            try requireQuorumInReach(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
+            try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
             guard attempt < LiveImportTarget.attemptCount else {
                 throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })
             }
@@ -162,7 +162,7 @@ package final class LiveImportTarget: ImportTarget {
     }
 
     /// Explains a missing quorum: immediately if the cluster is too small for one, otherwise after the last attempt.
-    private func requireQuorumInReach(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
+    private func requireReachableQuorum(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
         guard case .unavailable(_, let required, let alive) = failure else { return }
         let nodeCount: Int = parts.metadata.current?.members.count { $0.state != .left } ?? required
         guard nodeCount < required || isLastAttempt else { return }

@@ -108,8 +108,8 @@ package enum MetricsTables {
     /// Returns the values ordered by family, then table. Each table is visited once, since its statistics are large.
     private static func values(_ families: [Value], _ statistics: [TableStatistics]) -> [Int] {
         var values = [Int](repeating: 0, count: families.count * statistics.count)
-        for (place, table) in statistics.enumerated() {
-            for (family, value) in families.enumerated() { values[family * statistics.count + place] = value(table) }
+        for (position, table) in statistics.enumerated() {
+            for (family, value) in families.enumerated() { values[family * statistics.count + position] = value(table) }
         }
         return values
     }

@@ -30,8 +30,8 @@ package struct MetricsWriter: ~Copyable {
 
         package init(_ pairs: KeyValuePairs<StaticString, String>) {
             var writer = MetricsWriter()
-            for (place, (name, value)) in pairs.enumerated() {
-                if place > 0 { writer.append(",") }
+            for (position, (name, value)) in pairs.enumerated() {
+                if position > 0 { writer.append(",") }
                 writer.append(name)
                 writer.append("=")
                 writer.appendQuoted(value)
@@ -97,10 +97,10 @@ package struct MetricsWriter: ~Copyable {
     package mutating func samples(_ labels: [Labels], _ values: ArraySlice<Int>) {
         let name: [UInt8] = name
         let (labels, values) = (labels.span, values.span)
-        for place in labels.indices {
+        for position in labels.indices {
             part.write(name.span.bytes)
-            part.write(labels[place].plain.span.bytes)
-            append(values[place])
+            part.write(labels[position].plain.span.bytes)
+            append(values[position])
             endLine()
         }
     }
@@ -120,28 +120,28 @@ package struct MetricsWriter: ~Copyable {
     package mutating func histogram(
         _ labels: Labels, _ histogram: LogHistogram, bounds: MetricsBounds, isTime: Bool
     ) {
-        histograms([labels], [histogram], bounds: bounds, isTime: isTime, evenEmpty: true)
+        histograms([labels], [histogram], bounds: bounds, isTime: isTime, includesEmpty: true)
     }
 
     /// Writes one histogram for each label set. Elements are accessed in place, because copying one out costs reference
     /// counting.
     ///
-    /// - Parameter evenEmpty: whether to write empty histograms too.
+    /// - Parameter includesEmpty: whether to write empty histograms too.
     package mutating func histograms(
-        _ labels: [Labels], _ histograms: [LogHistogram], bounds: MetricsBounds, isTime: Bool, evenEmpty: Bool = false
+        _ labels: [Labels], _ histograms: [LogHistogram], bounds: MetricsBounds, isTime: Bool, includesEmpty: Bool = false
     ) {
         let (name, bucketName) = (name, bucketName)
         let (labels, all) = (labels.span, histograms.span)
         let (buckets, texts) = (bounds.buckets.span, bounds.texts.span)
-        for entry in labels.indices where evenEmpty || !all[entry].isEmpty {
+        for entry in labels.indices where includesEmpty || !all[entry].isEmpty {
             var seen: UInt64 = 0
             var next = 0
-            for place in buckets.indices {
-                seen &+= all[entry].count(inBuckets: next..<buckets[place])
-                next = buckets[place]
+            for position in buckets.indices {
+                seen &+= all[entry].count(inBuckets: next..<buckets[position])
+                next = buckets[position]
                 part.write(bucketName.span.bytes)
                 part.write(labels[entry].bucket.span.bytes)
-                part.write(texts[place].span.bytes)
+                part.write(texts[position].span.bytes)
                 append(seen)
                 endLine()
             }

@@ -76,13 +76,13 @@ import Testing
 
     @Test func holdsHeadsAndBodiesToTheirLimits() {
         let line = "GET / HTTP/1.1\r\nA: "
-        let room: Int = parser.maximumHeadByteCount - line.utf8.count - 4
-        let fits: String = line + String(repeating: "x", count: room) + "\r\n\r\n"
+        let freeByteCount: Int = parser.maximumHeadByteCount - line.utf8.count - 4
+        let fits: String = line + String(repeating: "x", count: freeByteCount) + "\r\n\r\n"
         guard case .request(_, parser.maximumHeadByteCount) = parse(fits) else {
             Issue.record("a head at the limit is refused")
             return
         }
-        let long: String = line + String(repeating: "x", count: room + 1) + "\r\n\r\n"
+        let long: String = line + String(repeating: "x", count: freeByteCount + 1) + "\r\n\r\n"
         guard case .refused(431, _) = parse(long) else {
             Issue.record("a head beyond the limit is taken")
             return
@@ -109,11 +109,11 @@ import Testing
         for _ in 0..<500 {
             var bytes: [UInt8] = valid[generator.below(valid.count)]
             for _ in 0..<(1 + generator.below(4)) where !bytes.isEmpty {
-                let place: Int = generator.below(bytes.count)
+                let offset: Int = generator.below(bytes.count)
                 switch generator.below(4) {
-                case 0: bytes[place] = UInt8(truncatingIfNeeded: generator.next())
-                case 1: bytes.remove(at: place)
-                case 2: bytes.insert([0x0D, 0x0A, 0x20, 0x25, 0x3A, 0x00][generator.below(6)], at: place)
+                case 0: bytes[offset] = UInt8(truncatingIfNeeded: generator.next())
+                case 1: bytes.remove(at: offset)
+                case 2: bytes.insert([0x0D, 0x0A, 0x20, 0x25, 0x3A, 0x00][generator.below(6)], at: offset)
                 default: bytes.removeLast(generator.below(bytes.count))
                 }
             }
@@ -148,9 +148,9 @@ import Testing
     }
 
     @Test func tellsThatNothingWasAnsweredAndWhatTLSAnswersApart() {
-        #expect(parse([], isAtEnd: true) == .mute)
+        #expect(parse([], isAtEnd: true) == .noResponse)
         #expect(parse([]) == .incomplete)
-        #expect(parse([0x15, 0x03, 0x01, 0, 2, 2, 70]) == .mute)
+        #expect(parse([0x15, 0x03, 0x01, 0, 2, 2, 70]) == .noResponse)
         #expect(parse([0x15]) == .incomplete)
     }
 

@@ -81,7 +81,7 @@ package struct HTTPResponseParser: Sendable {
         case response(HTTPResponse)
         case malformed(String)
         /// There was no response, or only the TLS alert that a plaintext client gets.
-        case mute
+        case noResponse
     }
 
     package var maximumHeadByteCount = 16 << 10
@@ -92,7 +92,7 @@ package struct HTTPResponseParser: Sendable {
     /// - Parameter isAtEnd: whether the server has closed its side, which ends a body of unknown length.
     package func next(_ bytes: UnsafeRawBufferPointer, isAtEnd: Bool = false) -> Outcome {
         // A TLS alert starts with its record type and the major version.
-        if isAtEnd && bytes.isEmpty || bytes.starts(with: [0x15, 0x03]) { return .mute }
+        if isAtEnd && bytes.isEmpty || bytes.starts(with: [0x15, 0x03]) { return .noResponse }
         let head: HTTPHead
         let length: Int?
         do throws(HTTPHead.Fault) {

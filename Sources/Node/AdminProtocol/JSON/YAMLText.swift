@@ -53,8 +53,8 @@ extension JSONValue {
             default: false
             }
         }
-        let words: [String] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
-        guard isPlain, let first = name.utf8.first, first > UInt8(ascii: "9"), !words.contains(name.lowercased())
+        let reservedWords: [String] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
+        guard isPlain, let first = name.utf8.first, first > UInt8(ascii: "9"), !reservedWords.contains(name.lowercased())
         else { return quoted(name) }
         return name
     }

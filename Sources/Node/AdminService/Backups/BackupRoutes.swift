@@ -38,7 +38,7 @@ struct BackupRoutes: Sendable {
             statement(.post, "/schedules/drop") {
                 .dropSchedule(name: try $0.text(.name), ifExists: try $0.flag(.ifExists))
             },
-            route(.get, "/overview/backups") { _, service, actor in .json(try await overview(service, actor)) },
+            route(.get, "/overview/backups") { _, service, principal in .json(try await overview(service, principal)) },
         ]
     }
 
@@ -46,13 +46,13 @@ struct BackupRoutes: Sendable {
         _ method: AdminRoute.Method, _ path: String,
         _ read: @escaping @Sendable (inout BackupQuery) throws -> BackupStatement.Action
     ) -> AdminRoute {
-        route(method, "/backups" + path) { request, service, actor in
+        route(method, "/backups" + path) { request, service, principal in
             var query: BackupQuery = try BackupQuery(request)
             let waits: Bool = try query.flag(.wait, default: true)
             let plan: BackupPlan = try BackupPlan(
                 BackupStatement(try read(&query), options: try query.options()), keyspace: nil)
-            try plan.check(BackupAuthorizer(actor))
-            let commands: BackupCommands = BackupCommands(service, actor)
+            try plan.check(BackupAuthorizer(principal))
+            let commands: BackupCommands = BackupCommands(service, principal)
             guard plan.statement.startsJob, try plan.flag(.detached) != true else {
                 guard let rows = try await commands.run(plan) else { return .json(.object([])) }
                 return .json(.record(["rows": rows.json]))
@@ -80,13 +80,13 @@ struct BackupRoutes: Sendable {
         return operation
     }
 
-    private func overview(_ service: BackupService, _ actor: Principal?) async throws -> JSONValue {
-        let commands: BackupCommands = BackupCommands(service, actor)
+    private func overview(_ service: BackupService, _ principal: Principal?) async throws -> JSONValue {
+        let commands: BackupCommands = BackupCommands(service, principal)
         let age: Int? = try service.totals().lastSuccessMicroseconds.map {
             Int(max(0, time.wallMicroseconds - $0) / 1_000)
         }
         return .record([
-            "last_success_age_ms": .optional(age), "is_filtered": .boolean(!BackupAuthorizer(actor).mayList(nil)),
+            "last_success_age_ms": .optional(age), "is_filtered": .boolean(!BackupAuthorizer(principal).mayList(nil)),
             "schedules": try commands.schedules().json, "jobs": try await commands.jobs().json,
         ])
     }
@@ -99,10 +99,10 @@ struct BackupRoutes: Sendable {
             method, path,
             forCaller: { (request, caller) throws(AdminFailure) in
                 let parts: any BackupParts = try source.current().parts
-                let actor: Principal? = caller.role.flatMap { parts.authenticator.principal($0) }
-                if let role = caller.role, actor == nil { throw .forbidden("The role \(role) no longer exists.") }
+                let principal: Principal? = caller.role.flatMap { parts.authenticator.principal($0) }
+                if let role = caller.role, principal == nil { throw .forbidden("The role \(role) no longer exists.") }
                 do {
-                    return try await answer(request, parts.backups, actor)
+                    return try await answer(request, parts.backups, principal)
                 } catch { throw Self.failure(error) }
             })
     }

@@ -50,10 +50,10 @@ final class HistoryStore: Sendable {
 
     /// A starting node sees all its peers come up, which is not recorded as an event.
     func noteLiveness(of member: Member, isAlive: Bool) {
-        let isNews: Bool = state.withLock {
+        let hasChanged: Bool = state.withLock {
             isAlive ? $0.down.remove(member.id) != nil : $0.down.insert(member.id).inserted
         }
-        if isNews { note(isAlive ? .up : .down, member, isAlive ? "is up" : "is down") }
+        if hasChanged { note(isAlive ? .up : .down, member, isAlive ? "is up" : "is down") }
     }
 
     func keepMirrored(where isKept: (NodeID) -> Bool) {

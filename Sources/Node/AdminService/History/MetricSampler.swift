@@ -98,12 +98,12 @@ struct MetricSampler: Sendable {
     }
 
     private mutating func repairCoverage(_ time: any TimeSource) -> UInt64? {
-        let began: UInt64 = time.monotonicNanoseconds
-        if began >= coverageDueNanoseconds {
+        let nowNanoseconds: UInt64 = time.monotonicNanoseconds
+        if nowNanoseconds >= coverageDueNanoseconds {
             repairedPermille = coverage.repairedPercent().flatMap { UInt64(exactly: ($0 * 10).rounded(.down)) }
-            let rest: UInt64 = (time.monotonicNanoseconds &- began) &* Self.coverageRestFactor
+            let rest: UInt64 = (time.monotonicNanoseconds &- nowNanoseconds) &* Self.coverageRestFactor
             let shortest: UInt64 = Self.coverageIntervalNanoseconds
-            coverageDueNanoseconds = began &+ min(max(shortest, rest), 20 * shortest)
+            coverageDueNanoseconds = nowNanoseconds &+ min(max(shortest, rest), 20 * shortest)
         }
         return repairedPermille
     }

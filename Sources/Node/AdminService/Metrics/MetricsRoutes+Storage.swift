@@ -31,12 +31,12 @@ extension MetricsRoutes {
         writer.family("martlet_storage_mended_files_total", .counter, "Corrupt SSTables that were repaired.")
         writer.sample(.none, health.healedCount)
         // Omit the sample while the engine is closing.
-        if let patrol = try? await parts.engine.scrubProgress() {
+        if let scrubProgress = try? await parts.engine.scrubProgress() {
             writer.family(
                 "martlet_storage_verify_bytes", .gauge,
                 "SSTable bytes read and remaining in the current background verification pass.")
-            writer.sample(MetricsWriter.Labels(["state": "read"]), patrol.doneByteCount)
-            writer.sample(MetricsWriter.Labels(["state": "left"]), patrol.byteCount - patrol.doneByteCount)
+            writer.sample(MetricsWriter.Labels(["state": "read"]), scrubProgress.doneByteCount)
+            writer.sample(MetricsWriter.Labels(["state": "left"]), scrubProgress.byteCount - scrubProgress.doneByteCount)
         }
         writer.family("martlet_disk_free_bytes", .gauge, "Free disk space.")
         let storage: StorageOptions = parts.configuration.storage

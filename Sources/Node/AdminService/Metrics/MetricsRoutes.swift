@@ -78,10 +78,10 @@ final class MetricsRoutes: Sendable {
 
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
         if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
-        let made = MetricsLabels(
+        let newLabels = MetricsLabels(
             StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)), epoch: metadata.schema.epoch)
-        labels.withLock { $0 = made }
-        return made
+        labels.withLock { $0 = newLabels }
+        return newLabels
     }
 
     private func writeNode(_ writer: inout MetricsWriter, _ parts: any MetricsParts, _ metadata: ClusterMetadata) async
@@ -122,8 +122,8 @@ final class MetricsRoutes: Sendable {
         }
         writer.family("martlet_node_impaired", .gauge, "1 for each capability that the node currently lacks.")
         let condition: NodeHealth = parts.condition.current
-        for lack in NodeHealth.Impairment.allCases {
-            writer.sample(MetricsWriter.Labels(["lack": lack.rawValue]), condition[lack] == nil ? 0 : 1)
+        for impairment in NodeHealth.Impairment.allCases {
+            writer.sample(MetricsWriter.Labels(["lack": impairment.rawValue]), condition[impairment] == nil ? 0 : 1)
         }
     }
 

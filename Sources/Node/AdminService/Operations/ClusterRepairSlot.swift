@@ -19,17 +19,17 @@ final class ClusterRepairSlot: Sendable {
 
     /// Starts an operation. Throws if one is already running.
     func claim(_ begin: () -> Operation) throws(AdminFailure) -> Operation {
-        let begun: Operation? = operation.withLock { operation in
+        let started: Operation? = operation.withLock { operation in
             if operation?.hasEnded == false { return nil }
             operation = begin()
             return operation
         }
-        guard let begun else {
+        guard let started else {
             throw .unavailable(
                 "A cluster repair is already running on this node. 'nodetool repair --resume' follows it, and "
                     + "'nodetool repair_admin' can cancel it.")
         }
-        return begun
+        return started
     }
 
     /// Returns nil if no cluster repair is unfinished.

@@ -37,12 +37,12 @@ struct ImportRoutes: Sendable {
         let parts: any ImportParts = try source.current().parts
         try request.refuseParameters(except: "keyspace", "table", "directory", "no_verify")
         try request.refuseEmpty("keyspace", "table")
-        let namesNone: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
-        let wanted: TableDefinition? = namesNone ? nil : try source.chosenTable(request)
-        if let wanted, wanted.isView {
-            throw .invalid("\(wanted.keyspace).\(wanted.name) is a materialized view. Import its base table instead.")
+        let namesNoTable: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
+        let targetTable: TableDefinition? = namesNoTable ? nil : try source.chosenTable(request)
+        if let targetTable, targetTable.isView {
+            throw .invalid("\(targetTable.keyspace).\(targetTable.name) is a materialized view. Import its base table instead.")
         }
-        if wanted?.isChangeLog == true { throw .invalid("A change log cannot be imported. Name its base table.") }
+        if targetTable?.isChangeLog == true { throw .invalid("A change log cannot be imported. Name its base table.") }
         let paths: [String] = request.parameters("directory")
         if paths.isEmpty { throw .invalid("The parameter directory is required.") }
         let verifies: Bool = !request.flag("no_verify")
@@ -52,20 +52,20 @@ struct ImportRoutes: Sendable {
                 paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
             // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
-            if let wanted, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(wanted.id),
-                let replicas = parts.settledReplicas(of: wanted)
+            if let targetTable, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(targetTable.id),
+                let replicas = parts.settledReplicas(of: targetTable)
             {
-                for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
+                for folder in folders { try await SnapshotColumns.require(of: folder, in: targetTable, on: parts.host.disk) }
                 let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
                 let start: UInt64 = parts.host.time.monotonicNanoseconds
-                try await ImportRoutes.link(files, into: wanted, verifies: verifies, parts)
+                try await ImportRoutes.link(files, into: targetTable, verifies: verifies, parts)
                 try await requireOpenArchive(parts)
-                guard parts.settledReplicas(of: wanted) == replicas else {
+                guard parts.settledReplicas(of: targetTable) == replicas else {
                     throw AdminFailure.unavailable(
                         "The ring changed during the import, so new replicas may lack rows. Import again.")
                 }
-                var warnings: [String] = try await parts.backups.archiver.confirmImport(into: wanted, since: start)
-                if let warning = ImportRoutes.warning(for: wanted, parts) { warnings.append(warning) }
+                var warnings: [String] = try await parts.backups.archiver.confirmImport(into: targetTable, since: start)
+                if let warning = ImportRoutes.warning(for: targetTable, parts) { warnings.append(warning) }
                 return .record([
                     "files": .integer(files.count),
                     "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
@@ -77,7 +77,7 @@ struct ImportRoutes: Sendable {
             progress.isStopRequested = { operation.isStopRequested }
             let work = TableImport(
                 to: LiveImportTarget(parts), from: parts.host.disk, nowSeconds: parts.host.time.wallSeconds,
-                into: wanted, verifies: verifies, progress: progress
+                into: targetTable, verifies: verifies, progress: progress
             )
             let report: JSONValue = try ImportRoutes.report(try await work.run(folders))
             try await requireOpenArchive(parts)
@@ -87,7 +87,7 @@ struct ImportRoutes: Sendable {
 
     /// A drain ends continuous archiving, so AS OF would not know of a later import.
     private func requireOpenArchive(_ parts: any ImportParts) async throws(AdminFailure) {
-        if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseOnceBegun() }
+        if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseIfDraining() }
     }
 
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.

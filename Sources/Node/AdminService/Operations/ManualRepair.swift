@@ -49,16 +49,16 @@ struct ManualRepair: Sendable {
         let job: RepairJob = try await start(operation, after: first.progress)
         // If a checkpoint fails, so does the operation, and the job must not outlive it.
         defer { job.cancel() }
-        var lookCount: Int = 0
+        var pollCount: Int = 0
         var isRunning: Bool = true
         while isRunning {
             isRunning = try await poll(at: job, operation)
             let report: RepairReport = job.report
-            lookCount += 1
+            pollCount += 1
             let gap: Int =
                 ManualRepair.pollsPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerPoll
-            if isRunning, lookCount < gap || report.doneRangeCount == checkpoint.doneRangeCount { continue }
-            lookCount = 0
+            if isRunning, pollCount < gap || report.doneRangeCount == checkpoint.doneRangeCount { continue }
+            pollCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
             checkpoint.progress = job.progress
             try await slot.save(report.state == .completed ? nil : checkpoint, parts)

@@ -51,8 +51,8 @@ struct MembershipRoutes: Sendable {
                     guard let value = Int64(text) else { throw .invalid("\(text) is not a token.") }
                     tokens.append(Token(value))
                 }
-                let wanted: [Token] = tokens
-                return try self.change("move") { try await $0.move(to: wanted, id: $1) }
+                let newTokens: [Token] = tokens
+                return try self.change("move") { try await $0.move(to: newTokens, id: $1) }
             },
         ]
     }
@@ -80,7 +80,7 @@ struct MembershipRoutes: Sendable {
                     throw .invalid(
                         "To abort this change, ALTER KEYSPACE \(target.keyspace) back to its previous replication.")
                 }
-                try self.draining.refuseOnceBegun()
+                try self.draining.refuseIfDraining()
                 return self.operations.begin("abort") { _ in
                     try await ring.abort(change.id)
                     guard try await ring.end(of: change.id) == .aborted else {
@@ -212,7 +212,7 @@ struct MembershipRoutes: Sendable {
         _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
         let parts: any MembershipParts = try source.current().parts
-        try draining.refuseOnceBegun()
+        try draining.refuseIfDraining()
         return operations.begin(name) { operation in
             let ring: RingOperations = parts.ring
             operation.whenStopped { try await MembershipRoutes.abort(operation.id, ring) }
@@ -340,11 +340,11 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Replaces the host IDs in a message with addresses, which operators recognize.
-    private static func withAddresses(_ words: String, _ metadata: ClusterMetadata?) -> String {
+    private static func withAddresses(_ message: String, _ metadata: ClusterMetadata?) -> String {
         // Progress is polled often, and most of its texts name no node.
-        guard words.utf8.contains(UInt8(ascii: "-")) else { return words }
-        return (metadata?.members ?? []).reduce(words) { words, member in
-            words.replacing(member.id.description, with: member.internode.hostText)
+        guard message.utf8.contains(UInt8(ascii: "-")) else { return message }
+        return (metadata?.members ?? []).reduce(message) { message, member in
+            message.replacing(member.id.description, with: member.internode.hostText)
         }
     }
 

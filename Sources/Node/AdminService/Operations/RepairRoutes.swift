@@ -131,9 +131,9 @@ struct RepairRoutes: Sendable {
             throw .invalid("Keyspace [\(keyspace)] does not exist.")
         }
         let names: [String] = request.parameters("table")
-        let wanted: [String] = names + names.compactMap { schema.table(keyspace, $0)?.changeLogName }
+        let tableNames: [String] = names + names.compactMap { schema.table(keyspace, $0)?.changeLogName }
         let chosen: [RepairTable] = all.filter {
-            $0.keyspace == keyspace && (names.isEmpty || wanted.contains($0.name))
+            $0.keyspace == keyspace && (names.isEmpty || tableNames.contains($0.name))
         }
         for name in names where !chosen.contains(where: { $0.name == name }) {
             throw .invalid("Unknown keyspace/cf pair (\(keyspace).\(name))")

@@ -99,9 +99,9 @@ struct SSTableRoutes: Sendable {
         let engine: StorageEngine = try source.current().parts.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
-            for (place, table) in tables.enumerated() {
+            for (index, table) in tables.enumerated() {
                 if operation.isStopRequested { throw CancellationError() }
-                operation.note(done: place, of: tables.count, unit: "tables")
+                operation.note(done: index, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.flush(tables: [table.id])
             }
@@ -141,10 +141,10 @@ struct SSTableRoutes: Sendable {
         let texts: [String?] = [request.parameter("start_token"), request.parameter("end_token")]
         if texts.allSatisfy({ $0 == nil }) { return nil }
         var bounds: [Int64] = [Token.minimum.value, Token.maximum.value]
-        for (place, text) in texts.enumerated() {
+        for (index, text) in texts.enumerated() {
             guard let text else { continue }
             guard let value = Int64(text) else { throw .invalid("\(text) is not a token.") }
-            bounds[place] = value
+            bounds[index] = value
         }
         guard bounds[0] <= bounds[1] else { throw .invalid("The token range ends before it starts.") }
         return Token(bounds[0])...Token(bounds[1])
@@ -166,18 +166,18 @@ struct SSTableRoutes: Sendable {
         _ tables: [TableDefinition], _ engine: StorageEngine, _ operation: Operation
     ) async throws -> Int {
         var fileCount = 0
-        var damages: [String] = []
-        for (place, table) in tables.enumerated() {
+        var corruptions: [String] = []
+        for (index, table) in tables.enumerated() {
             if operation.isStopRequested { throw CancellationError() }
-            operation.note(done: place, of: tables.count, unit: "tables")
+            operation.note(done: index, of: tables.count, unit: "tables")
             operation.note("\(table.keyspace).\(table.name)")
             let found = try await engine.verify(table: table.id)
             fileCount += found.fileCount
-            damages += found.damages.map { StorageFailure.message($0) }
+            corruptions += found.damages.map { StorageFailure.message($0) }
         }
-        guard damages.isEmpty else {
+        guard corruptions.isEmpty else {
             throw AdminFailure.unavailable(
-                "\(damages.count) of \(fileCount) SSTables are corrupt: \(damages.joined(separator: "; ")). If "
+                "\(corruptions.count) of \(fileCount) SSTables are corrupt: \(corruptions.joined(separator: "; ")). If "
                     + "there are other replicas, the node restores the lost data automatically: see nodetool verify "
                     + "--status. Otherwise nodetool scrub keeps the readable data, and a snapshot may have the rest.")
         }

@@ -63,25 +63,25 @@ struct SnapshotRoutes: Sendable {
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let name: String = request.parameter("tag") ?? String(time.wallMicroseconds / 1_000)
         guard Snapshot.isValidName(name) else { throw .invalid("\(name) is not a valid snapshot name.") }
-        var lasting: Int64?
+        var ttlMilliseconds: Int64?
         if let text = request.parameter("ttl") {
             guard let nanoseconds = SettingText.duration(text), nanoseconds >= 60_000_000_000 else {
                 throw .invalid("The snapshot TTL must be a duration of at least 1m, such as 12h.")
             }
-            lasting = nanoseconds / 1_000_000
+            ttlMilliseconds = nanoseconds / 1_000_000
         }
         let present: [Snapshot] = try await snapshots()
         for table in tables where present.contains(where: { $0.name == name && $0.tableID == table.id }) {
             throw .invalid("The snapshot \(name) of \(table.keyspace).\(table.name) already exists.")
         }
-        let (milliseconds, flushes) = (lasting, !request.flag("skip_flush"))
+        let (milliseconds, flushes) = (ttlMilliseconds, !request.flag("skip_flush"))
         return operations.begin("snapshot") { operation in
             // An earlier snapshot of this name may just have been deleted by hand.
             try await links.prune()
             var incomplete: [TableDefinition] = []
-            for (place, table) in tables.enumerated() {
+            for (index, table) in tables.enumerated() {
                 let wasIncomplete: Bool = !engine.health.incompleteRanges(of: table.id).isEmpty
-                operation.note(done: place, of: tables.count, unit: "tables")
+                operation.note(done: index, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.snapshot(
                     named: name, tables: [table.id], flushes: flushes, lasting: milliseconds)
@@ -137,22 +137,22 @@ struct SnapshotRoutes: Sendable {
     /// Removes expired snapshots once a minute, for as long as the node runs.
     func watchSnapshots(_ host: Host) -> any BackgroundWork {
         host.background.run("remove old snapshots", on: host.loops[0]) { [self] in
-            var isTold = false
+            var hasWarned = false
             while true {
                 do throws(CancellationError) {
                     try await host.time.sleep(for: .seconds(60))
                 } catch { return }
                 do {
                     try await removeOldSnapshots(host.time.wallMicroseconds / 1_000)
-                    isTold = false
+                    hasWarned = false
                 } catch {
                     // Retry every minute, but log only the first failure.
-                    if !isTold {
+                    if !hasWarned {
                         logs.current.logger("storage").warning(
                             "Expired snapshots could not be removed; they use disk space until a retry succeeds",
                             metadata: ["reason": "\(StorageFailure.message(error))"])
                     }
-                    isTold = true
+                    hasWarned = true
                 }
             }
         }

@@ -71,7 +71,7 @@ struct SwitchRoutes: Sendable {
     /// Returns the node's components. Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchParts {
         let parts: any SwitchParts = try source.current().parts
-        try draining.refuseOnceBegun()
+        try draining.refuseIfDraining()
         return parts
     }
 
@@ -128,10 +128,10 @@ struct SwitchRoutes: Sendable {
         return .record(["running": .boolean(running.count == tables.count), "tables": .array(all)])
     }
 
-    private func setAutomaticCompaction(_ isWanted: Bool, _ request: HTTPRequest) async throws(AdminFailure) {
+    private func setAutomaticCompaction(_ isEnabled: Bool, _ request: HTTPRequest) async throws(AdminFailure) {
         let engine: StorageEngine = try source.current().parts.engine
         let ids: [UUID] = try source.chosenTables(request).map(\.id)
-        try await withAdminFailure { try await engine.setAutoCompactionEnabled(isWanted, tables: ids) }
+        try await withAdminFailure { try await engine.setAutoCompactionEnabled(isEnabled, tables: ids) }
     }
 
     // MARK: Draining

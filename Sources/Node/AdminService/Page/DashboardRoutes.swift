@@ -149,25 +149,25 @@ struct DashboardRoutes: Sendable {
             throw .invalid("by must be one of \(measures.keys.sorted().joined(separator: ", ")), not \(order).")
         }
         let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
-        let wanted: [UUID] = tables.map(\.id)
-        let figures = try await withAdminFailure {
-            try await parts.engine.tableMetrics(of: wanted, withPartitions: false)
+        let tableIDs: [UUID] = tables.map(\.id)
+        let measurements = try await withAdminFailure {
+            try await parts.engine.tableMetrics(of: tableIDs, withPartitions: false)
         }
         let sorted: [Int] = tables.indices.sorted { left, right in
             let (first, second): (Double, Double) = (
-                measure(figures.statistics[left], figures.meters[left]),
-                measure(figures.statistics[right], figures.meters[right])
+                measure(measurements.statistics[left], measurements.meters[left]),
+                measure(measurements.statistics[right], measurements.meters[right])
             )
             return first == second ? left < right : first > second
         }
         // Hide unused tables: in a new cluster most are empty.
         let inUse: [Int] = sorted.filter { index in
-            let statistics: TableStatistics = figures.statistics[index]
+            let statistics: TableStatistics = measurements.statistics[index]
             return statistics.diskByteCount + statistics.memtableByteCount > 0 || statistics.readCount > 0
         }
         let rows: [JSONValue] = inUse.prefix(Self.shownTables).map { index in
             let (statistics, meters): (TableStatistics, TableMeters) = (
-                figures.statistics[index], figures.meters[index]
+                measurements.statistics[index], measurements.meters[index]
             )
             return .record([
                 "keyspace": .string(tables[index].keyspace), "table": .string(tables[index].name),
@@ -187,12 +187,12 @@ struct DashboardRoutes: Sendable {
         let parts: any DashboardParts = try source.current().parts
         let record: JSONRecord
         let input: (text: String, level: String?)
-        let asksFirst: Bool
+        let needsConfirmation: Bool
         let login: StatementService.Credentials?
         do {
             record = try JSONRecord(try JSONValue(parsing: String(decoding: request.body, as: UTF8.self)))
             input = (try record.text("statement"), try record.optionalText("consistency"))
-            asksFirst = try record["ask_first"] != nil && record.boolean("ask_first")
+            needsConfirmation = try record["ask_first"] != nil && record.boolean("ask_first")
             let given: (user: String, password: String)? = request.header("authorization").flatMap {
                 BasicCredentials.parse($0)
             }
@@ -208,20 +208,20 @@ struct DashboardRoutes: Sendable {
             throw .unavailable("The node is not accepting clients (nodetool enablebinary).")
         }
         let statement: ConsoleStatement = try ConsoleStatement(input.text, level: input.level)
-        if asksFirst, let destruction: String = statement.destruction {
+        if needsConfirmation, let destruction: String = statement.destruction {
             return .record(["needs_confirmation": .string(destruction)])
         }
-        let began: UInt64 = time.monotonicNanoseconds
+        let startNanoseconds: UInt64 = time.monotonicNanoseconds
         let result: QueryResult = try await Self.run(statement, as: login, from: caller.address, on: parts)
-        let microseconds = Int((time.monotonicNanoseconds &- began) / 1_000)
+        let microseconds = Int((time.monotonicNanoseconds &- startNanoseconds) / 1_000)
         return Self.json(result, at: statement.consistency, microseconds: microseconds)
     }
 
     private static func json(_ result: QueryResult, at level: Consistency, microseconds: Int) -> JSONValue {
         let warnings: JSONValue = .array(result.warnings.map { .string($0) })
-        func done(_ words: String) -> JSONValue {
+        func done(_ message: String) -> JSONValue {
             .record([
-                "message": .string(words), "microseconds": .integer(microseconds), "warnings": warnings,
+                "message": .string(message), "microseconds": .integer(microseconds), "warnings": warnings,
                 "consistency": .string(level.name),
             ])
         }

@@ -57,10 +57,10 @@ struct AuditRoutes: AdminAuditing {
     private var auditReport: JSONValue {
         var members: [JSONValue.Member] = Settings.audit.map { setting in
             let text: String = settings.current.text(of: setting)
-            let isTruth: Bool = text == "true" || text == "false"
+            let isBoolean: Bool = text == "true" || text == "false"
             return JSONValue.Member(
                 name: String(setting.name.dropFirst(Settings.auditPrefix.count)),
-                value: isTruth ? .boolean(text == "true") : .string(text))
+                value: isBoolean ? .boolean(text == "true") : .string(text))
         }
         if let options = try? AuditOptions(settings.current) {
             members = members.map { member in

@@ -34,10 +34,10 @@ enum CompactionHistory {
         func big(_ value: Int64) -> TermValue { .bytes(withUnsafeBytes(of: value.bigEndian) { Array($0) }) }
         func text(_ value: String) -> TermValue { .bytes(Array(value.utf8)) }
         var merged: [(key: [UInt8], value: [UInt8])] = []
-        for (place, count) in record.partitionsByInputCount.enumerated() where count > 0 {
+        for (index, count) in record.partitionsByInputCount.enumerated() where count > 0 {
             merged.append(
                 (
-                    withUnsafeBytes(of: Int32(place + 1).bigEndian) { Array($0) },
+                    withUnsafeBytes(of: Int32(index + 1).bigEndian) { Array($0) },
                     withUnsafeBytes(of: Int64(count).bigEndian) { Array($0) }
                 ))
         }

@@ -160,36 +160,36 @@ struct NodeStatistics: Sendable {
     private func compactions() async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
-        let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
+        let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
         let running: [CompactionProgress] = try await withAdminFailure { try await parts.engine.compactions() }
         let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
         let throughput: Int = settings.current[.compactionThroughput]
-        let pending: [JSONValue] = figures.filter { $0.pendingCompactionCount > 0 }.map { figures in
+        let pending: [JSONValue] = measurements.filter { $0.pendingCompactionCount > 0 }.map { measurements in
             .record([
-                "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),
-                "tasks": .integer(figures.pendingCompactionCount),
-                "files": .integer(figures.statistics.waitingFileCount),
-                "bytes": .integer(figures.statistics.waitingByteCount),
-                "read_depth": .integer(figures.statistics.readDepth),
+                "keyspace": .string(measurements.table.keyspace), "table": .string(measurements.table.name),
+                "tasks": .integer(measurements.pendingCompactionCount),
+                "files": .integer(measurements.statistics.waitingFileCount),
+                "bytes": .integer(measurements.statistics.waitingByteCount),
+                "read_depth": .integer(measurements.statistics.readDepth),
             ])
         }
-        let postponed: [JSONValue] = figures.compactMap { figures in
-            guard let reason = figures.statistics.compactionFailure else { return nil }
+        let postponed: [JSONValue] = measurements.compactMap { measurements in
+            guard let reason = measurements.statistics.compactionFailure else { return nil }
             return .record([
-                "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),
+                "keyspace": .string(measurements.table.keyspace), "table": .string(measurements.table.name),
                 "reason": .string(StorageFailure.message(reason)),
             ])
         }
         let left: Int = running.reduce(0) { $0 + $1.totalByteCount - $1.doneByteCount }
         return .record([
             "concurrent_compactors": .integer(parts.host.loops.count * CompactionScheduler.concurrencyLimit),
-            "pending_tasks": .integer(figures.reduce(0) { $0 + $1.pendingCompactionCount }),
+            "pending_tasks": .integer(measurements.reduce(0) { $0 + $1.pendingCompactionCount }),
             "pending_by_table": .array(pending), "postponed": .array(postponed),
             "slowed_shards": .integer(work.count(where: \.areWritesThrottled)),
             "pending_files": .integer(work.reduce(0) { $0 + $1.compactionBacklog.fileCount }),
             "pending_bytes": .integer(work.reduce(0) { $0 + $1.compactionBacklog.byteCount }),
-            "compactions_completed": .integer(figures.reduce(0) { $0 + $1.statistics.compactionCount }),
-            "data_compacted": .integer(figures.reduce(0) { $0 + $1.statistics.compactedByteCount }),
+            "compactions_completed": .integer(measurements.reduce(0) { $0 + $1.statistics.compactionCount }),
+            "data_compacted": .integer(measurements.reduce(0) { $0 + $1.statistics.compactedByteCount }),
             "compaction_throughput": .integer(throughput),
             "compactions": .array(running.map { NodeStatistics.json($0) }),
             "remaining_seconds": throughput == 0 || running.isEmpty ? .null : .integer(left / throughput),

@@ -38,7 +38,7 @@ final class TableRoutes: Sendable {
     // MARK: Statistics
 
     /// The figures of one table, summed over all shards.
-    struct TableFigures: Sendable {
+    struct TableMeasurements: Sendable {
         let table: TableDefinition
         let statistics: TableStatistics
         let meters: TableMeters
@@ -49,7 +49,7 @@ final class TableRoutes: Sendable {
         var speculationCount = 0
     }
 
-    func figures(of tables: [TableDefinition]) async throws(AdminFailure) -> [TableFigures] {
+    func measurements(of tables: [TableDefinition]) async throws(AdminFailure) -> [TableMeasurements] {
         let engine: StorageEngine = try source.current().parts.engine
         let snapshots: [Snapshot] = try await withAdminFailure { try await engine.snapshots() }
         var snapshotBytes: [UUID: Int] = [:]
@@ -57,11 +57,11 @@ final class TableRoutes: Sendable {
         let snapshotByteCounts: [UUID: Int] = snapshotBytes
         return try await withAdminFailure {
             let pending: [UUID: Int] = try await engine.pendingCompactions()
-            let wanted: [UUID] = tables.map(\.id)
-            let all = try await engine.tableMetrics(of: wanted)
-            return zip(tables, zip(all.statistics, all.meters)).map { table, figures in
-                TableFigures(
-                    table: table, statistics: figures.0, meters: figures.1,
+            let tableIDs: [UUID] = tables.map(\.id)
+            let all = try await engine.tableMetrics(of: tableIDs)
+            return zip(tables, zip(all.statistics, all.meters)).map { table, measurements in
+                TableMeasurements(
+                    table: table, statistics: measurements.0, meters: measurements.1,
                     snapshotByteCount: snapshotByteCounts[table.id] ?? 0,
                     pendingCompactionCount: pending[table.id] ?? 0)
             }
@@ -87,14 +87,14 @@ final class TableRoutes: Sendable {
                 (names.contains(table.keyspace) || names.contains("\(table.keyspace).\(table.name)")) != ignores
             }
         }
-        let figures: [TableFigures] = try await withCoordination(try await figures(of: tables))
+        let measurements: [TableMeasurements] = try await withCoordination(try await measurements(of: tables))
         var members: [JSONValue.Member] = [
             JSONValue.Member(name: "total_number_of_tables", value: .integer(count))
         ]
         var firstIndex = 0
-        while firstIndex < figures.count {
-            let keyspace: String = figures[firstIndex].table.keyspace
-            let own: [TableFigures] = figures[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
+        while firstIndex < measurements.count {
+            let keyspace: String = measurements[firstIndex].table.keyspace
+            let own: [TableMeasurements] = measurements[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
             members.append(JSONValue.Member(name: keyspace, value: TableRoutes.keyspaceJSON(own)))
             firstIndex += own.count
         }
@@ -102,7 +102,7 @@ final class TableRoutes: Sendable {
     }
 
     /// Adds the figures that do not come from storage: speculative retries and repair coverage.
-    private func withCoordination(_ figures: [TableFigures]) async throws(AdminFailure) -> [TableFigures] {
+    private func withCoordination(_ measurements: [TableMeasurements]) async throws(AdminFailure) -> [TableMeasurements] {
         let group: ShardGroup = try source.current().parts.group
         let counts: [UUID: Int] = try await withAdminFailure {
             var sums: [UUID: Int] = [:]
@@ -116,31 +116,31 @@ final class TableRoutes: Sendable {
             return sums
         }
         let shares: [QualifiedTable: Double] = (try? coverage.repairedShares()) ?? [:]
-        return figures.map { figures in
-            var whole: TableFigures = figures
+        return measurements.map { measurements in
+            var whole: TableMeasurements = measurements
             whole.repairedShare =
-                shares[QualifiedTable(keyspace: figures.table.keyspace, table: figures.table.name)]
-            whole.speculationCount = counts[figures.table.id] ?? 0
+                shares[QualifiedTable(keyspace: measurements.table.keyspace, table: measurements.table.name)]
+            whole.speculationCount = counts[measurements.table.id] ?? 0
             return whole
         }
     }
 
-    private static func keyspaceJSON(_ figures: [TableFigures]) -> JSONValue {
+    private static func keyspaceJSON(_ measurements: [TableMeasurements]) -> JSONValue {
         var reads = LogHistogram()
         var writes = LogHistogram()
-        for table in figures {
+        for table in measurements {
             reads.add(table.meters.readNanoseconds)
             reads.add(table.meters.rangeNanoseconds)
             writes.add(table.meters.writeNanoseconds)
         }
         return .record([
-            "read_count": .integer(figures.reduce(0) { $0 + $1.statistics.readCount + $1.statistics.rangeCount }),
+            "read_count": .integer(measurements.reduce(0) { $0 + $1.statistics.readCount + $1.statistics.rangeCount }),
             "read_latency_ms": ReportedNumber.milliseconds(reads),
-            "write_count": .integer(figures.reduce(0) { $0 + $1.statistics.writeCount }),
+            "write_count": .integer(measurements.reduce(0) { $0 + $1.statistics.writeCount }),
             "write_latency_ms": ReportedNumber.milliseconds(writes),
-            "pending_flushes": .integer(figures.count { $0.statistics.isFlushPending }),
+            "pending_flushes": .integer(measurements.count { $0.statistics.isFlushPending }),
             "tables": .object(
-                figures.map { JSONValue.Member(name: $0.table.name, value: $0.json) }),
+                measurements.map { JSONValue.Member(name: $0.table.name, value: $0.json) }),
         ])
     }
 
@@ -148,19 +148,19 @@ final class TableRoutes: Sendable {
 
     private func tableHistograms(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let tables: [TableDefinition] = try source.chosenTables(request)
-        let all: [JSONValue] = try await figures(of: tables).map { figures in
+        let all: [JSONValue] = try await measurements(of: tables).map { measurements in
             .record([
-                "keyspace": .string(figures.table.keyspace), "table": .string(figures.table.name),
-                "read_latency_micros": ReportedNumber.percentiles(figures.meters.readNanoseconds, divisor: 1_000),
+                "keyspace": .string(measurements.table.keyspace), "table": .string(measurements.table.name),
+                "read_latency_micros": ReportedNumber.percentiles(measurements.meters.readNanoseconds, divisor: 1_000),
                 "write_latency_micros": ReportedNumber.percentiles(
-                    figures.meters.writeNanoseconds, divisor: 1_000),
+                    measurements.meters.writeNanoseconds, divisor: 1_000),
                 "range_latency_micros": ReportedNumber.percentiles(
-                    figures.meters.rangeNanoseconds, divisor: 1_000),
-                "sstables_per_read": ReportedNumber.percentiles(figures.meters.filesPerRead),
-                "partition_size_bytes": ReportedNumber.percentiles(figures.statistics.partitionByteCounts),
-                "cell_count": ReportedNumber.percentiles(figures.statistics.partitionCellCounts),
-                "live_rows_per_read": ReportedNumber.percentiles(figures.meters.rowsPerRead),
-                "tombstones_per_read": ReportedNumber.percentiles(figures.meters.tombstonesPerRead),
+                    measurements.meters.rangeNanoseconds, divisor: 1_000),
+                "sstables_per_read": ReportedNumber.percentiles(measurements.meters.filesPerRead),
+                "partition_size_bytes": ReportedNumber.percentiles(measurements.statistics.partitionByteCounts),
+                "cell_count": ReportedNumber.percentiles(measurements.statistics.partitionCellCounts),
+                "live_rows_per_read": ReportedNumber.percentiles(measurements.meters.rowsPerRead),
+                "tombstones_per_read": ReportedNumber.percentiles(measurements.meters.tombstonesPerRead),
             ])
         }
         return .record(["tables": .array(all)])
@@ -251,7 +251,7 @@ final class TableRoutes: Sendable {
     }
 }
 
-extension TableRoutes.TableFigures {
+extension TableRoutes.TableMeasurements {
     /// Uses the field names of Cassandra's `tablestats --format json`.
     var json: JSONValue {
         let partitions: LogHistogram = statistics.partitionByteCounts

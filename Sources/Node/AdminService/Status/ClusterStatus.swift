@@ -53,12 +53,12 @@ struct ClusterStatus: ClusterReporting {
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let live: [Member] = members.filter { parts.gossip.liveness.isAlive($0.id) }
         var schemas: [String: [Endpoint]] = [:]
-        let told: [EndpointState] = await parts.gossip.endpoints()
+        let endpoints: [EndpointState] = await parts.gossip.endpoints()
         for member in live {
             let version: String =
                 member.id == local
                 ? metadata.schema.version.description
-                : told.first { $0.id == member.id }?[.schema] ?? "UNKNOWN"
+                : endpoints.first { $0.id == member.id }?[.schema] ?? "UNKNOWN"
             schemas[version, default: []].append(Endpoint(member.internode))
         }
         var releases: [String: [Endpoint]] = [:]
@@ -89,12 +89,12 @@ struct ClusterStatus: ClusterReporting {
 
     func upgrade() async throws(AdminFailure) -> UpgradeReport {
         let (parts, metadata) = try source.current()
-        let standing: UpgradeStatus = await parts.upgradeStatus(metadata)
-        let waitingFor: [NodeID] = standing.waitingFor.map(\.member.id)
+        let upgradeStatus: UpgradeStatus = await parts.upgradeStatus(metadata)
+        let waitingFor: [NodeID] = upgradeStatus.waitingFor.map(\.member.id)
         return UpgradeReport(
-            written: Int(standing.written.rawValue), newest: Int(standing.newest.rawValue),
-            goesOnAt: standing.dueSeconds(after: parts.upgradeDelay).map { TimestampText.text($0 * 1_000) },
-            nodes: standing.nodes.map { node in
+            written: Int(upgradeStatus.written.rawValue), newest: Int(upgradeStatus.newest.rawValue),
+            goesOnAt: upgradeStatus.dueSeconds(after: parts.upgradeDelay).map { TimestampText.text($0 * 1_000) },
+            nodes: upgradeStatus.nodes.map { node in
                 UpgradeReport.Node(
                     id: node.member.id.description, endpoint: Endpoint(node.member.internode), isUp: node.isUp,
                     release: node.release, formats: node.formats.map { Int($0.rawValue) },

@@ -77,14 +77,14 @@ struct NodeStatus: NodeReporting {
             residentByteCount: used?.resident, memoryByteCount: used?.machine,
             shardCount: parts.host.loops.count, epoch: Int(clamping: metadata.epoch),
             releaseVersion: ServerVersions.release, tokens: (own?.tokens ?? []).map(\.value),
-            cache: try await cacheFigures(parts), percentRepaired: coverage.repairedPercent(),
+            cache: try await cacheReport(parts), percentRepaired: coverage.repairedPercent(),
             condition: parts.condition.current.isHealthy ? nil : parts.condition.current.description,
             certificates: certificates.expiries.map { end in
                 NodeReport.Certificate(port: end.port.rawValue, endDate: CivilDate.text(ofSeconds: end.seconds))
             })
     }
 
-    private func cacheFigures(_ parts: any StatusParts) async throws(AdminFailure) -> NodeReport.Cache {
+    private func cacheReport(_ parts: any StatusParts) async throws(AdminFailure) -> NodeReport.Cache {
         let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         return NodeReport.Cache(

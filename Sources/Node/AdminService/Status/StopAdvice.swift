@@ -7,9 +7,9 @@ import NodeCore
 package enum StopAdvice: Equatable, Sendable {
     case yes
     /// Other nodes are down or streaming; ask again later.
-    case notNow(String)
+    case temporarilyUnsafe(String)
     /// Waiting does not help: some data has too few replicas.
-    case notWithoutLoss(String)
+    case alwaysUnsafe(String)
 }
 
 /// Computes `StopAdvice` from replica placement and node liveness. A pure value.
@@ -40,8 +40,8 @@ struct StopSafetyCheck {
             for set in holding.placement.distinctSets where set.contains(node) {
                 switch advice(holding, set) {
                 case .yes: continue
-                case .notNow(let reason): wait = wait ?? .notNow(reason)
-                case .notWithoutLoss(let reason): return .notWithoutLoss(reason)
+                case .temporarilyUnsafe(let reason): wait = wait ?? .temporarilyUnsafe(reason)
+                case .alwaysUnsafe(let reason): return .alwaysUnsafe(reason)
                 }
             }
         }
@@ -50,7 +50,7 @@ struct StopSafetyCheck {
 
     private func advice(_ holding: KeyspaceReplicas, _ set: ReplicaSet) -> StopAdvice {
         guard set.pending.isEmpty, set.transition == nil else {
-            return .notNow(
+            return .temporarilyUnsafe(
                 "The keyspace \(holding.keyspace) is being streamed between nodes; nodetool ringchanges shows the progress."
             )
         }
@@ -65,18 +65,18 @@ struct StopSafetyCheck {
 
     private func advice(_ keyspace: String, _ level: String, _ others: [NodeID], _ required: Int) -> StopAdvice {
         if others.count < required {
-            return .notWithoutLoss(
+            return .alwaysUnsafe(
                 "Without this node the keyspace \(keyspace) has too few replicas for \(level): it needs "
                     + "\(required), and there are \(others.count) others.")
         }
         let missing: [NodeID] = others.filter { !isUsable($0) || isIncomplete($0, keyspace) }
         if others.count - missing.count >= required { return .yes }
         if let healing = missing.first(where: { isUsable($0) }) {
-            return .notNow(
+            return .temporarilyUnsafe(
                 "Without this node part of the keyspace \(keyspace) would be below \(level), since "
                     + "\(name(healing)) has incomplete data; run nodetool verify --status there for details.")
         }
-        return .notNow(
+        return .temporarilyUnsafe(
             "Without this node part of the keyspace \(keyspace) would be below \(level), since "
                 + "\(missing.map(name).sorted().joined(separator: ", ")) cannot serve it now.")
     }
@@ -86,6 +86,6 @@ struct StopSafetyCheck {
         guard voters.count > 2, voters.contains(node) else { return .yes }
         let left: Int = voters.count { $0 != node && isUsable($0) }
         if left > voters.count / 2 { return .yes }
-        return .notNow("Without this node too few metadata voters would be up to change the schema.")
+        return .temporarilyUnsafe("Without this node too few metadata voters would be up to change the schema.")
     }
 }

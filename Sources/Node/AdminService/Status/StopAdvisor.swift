@@ -33,8 +33,8 @@ final class StopAdvisor: StopAdvising {
         defer { stopWaiterCount.wrappingSubtract(1, ordering: .relaxed) }
         if waiters > StopAdvisor.stopWaiterLimit { left = .zero }
         while true {
-            let advice: StopAdvice = try await adviceNow()
-            guard case .notNow = advice, left > .zero else { return advice }
+            let advice: StopAdvice = try await currentAdvice()
+            guard case .temporarilyUnsafe = advice, left > .zero else { return advice }
             do throws(CancellationError) {
                 try await time.sleep(for: min(left, StopAdvisor.interval))
             } catch { return advice }
@@ -42,14 +42,14 @@ final class StopAdvisor: StopAdvising {
         }
     }
 
-    private func adviceNow() async throws(AdminFailure) -> StopAdvice {
+    private func currentAdvice() async throws(AdminFailure) -> StopAdvice {
         let (parts, metadata) = try source.current()
         var conditions: [NodeID: NodeHealth] = [:]
         for endpoint in await parts.gossip.endpoints() {
             conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
         }
-        let believed: StopAdvice = advice(parts, metadata, conditions, silent: [])
-        guard believed == .yes else { return believed }
+        let gossipAdvice: StopAdvice = advice(parts, metadata, conditions, silent: [])
+        guard gossipAdvice == .yes else { return gossipAdvice }
         // The failure detector takes seconds to notice a node that has stalled.
         return advice(parts, metadata, conditions, silent: await silentNodes(parts))
     }

@@ -3,12 +3,12 @@ import Environment
 /// Measures the time since the start of node startup.
 struct Uptime: Sendable {
     private let time: any TimeSource
-    private let startedAt: UInt64
+    private let startedAtNanoseconds: UInt64
 
     init(_ time: any TimeSource) {
         self.time = time
-        self.startedAt = time.monotonicNanoseconds
+        self.startedAtNanoseconds = time.monotonicNanoseconds
     }
 
-    var nanoseconds: UInt64 { time.monotonicNanoseconds &- startedAt }
+    var nanoseconds: UInt64 { time.monotonicNanoseconds &- startedAtNanoseconds }
 }

@@ -26,17 +26,17 @@ extension SystemViewRows {
             let files: [StoredTombstones] = try await withAdminFailure { try await engine.tombstones(of: table.id) }
             for file in files {
                 let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)
-                let stay = TombstoneRetention(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
+                let retention = TombstoneRetention(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
                 var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "table_name": .text(table.name), "file": .text(file.file),
-                    "tombstones": .bigint(file.count), "droppable": .bigint(stay.droppableCount),
+                    "tombstones": .bigint(file.count), "droppable": .bigint(retention.droppableCount),
                 ]
-                row["stays_because"] = stay.reason.map { .text($0.rawValue) }
-                row["oldest"] = stay.oldestSeconds.map { .timestamp($0 &* 1_000) }
-                row["verified_at"] = stay.verifiedAtSeconds.map { .timestamp($0 &* 1_000) }
+                row["stays_because"] = retention.reason.map { .text($0.rawValue) }
+                row["oldest"] = retention.oldestSeconds.map { .timestamp($0 &* 1_000) }
+                row["verified_at"] = retention.verifiedAtSeconds.map { .timestamp($0 &* 1_000) }
                 row["waits_for"] =
-                    stay.waitsFor.isEmpty
-                    ? nil : .text(stay.waitsFor.map { NodeRepair.name(of: $0, in: metadata) }.joined(separator: ","))
+                    retention.waitsFor.isEmpty
+                    ? nil : .text(retention.waitsFor.map { NodeRepair.name(of: $0, in: metadata) }.joined(separator: ","))
                 rows.append(row)
             }
         }

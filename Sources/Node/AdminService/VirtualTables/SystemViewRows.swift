@@ -129,11 +129,11 @@ struct SystemViewRows: Sendable {
     private func compactionRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let tables: [TableDefinition] = StoredTables.all(
             in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
-        return try await tableRoutes.figures(of: tables).map { figures in
-            let statistics: TableStatistics = figures.statistics
-            let name: String = figures.table.options.compaction["class"] ?? ""
+        return try await tableRoutes.measurements(of: tables).map { measurements in
+            let statistics: TableStatistics = measurements.statistics
+            let name: String = measurements.table.options.compaction["class"] ?? ""
             var row: NodeStateTables.Row = [
-                "keyspace_name": .text(figures.table.keyspace), "table_name": .text(figures.table.name),
+                "keyspace_name": .text(measurements.table.keyspace), "table_name": .text(measurements.table.name),
                 "strategy": .text(name.split(separator: ".").last.map(String.init) ?? name),
                 "sstables": .int(statistics.sstableCount), "read_depth": .int(statistics.readDepth),
                 "running": .boolean(statistics.isCompacting), "pending_compactions": .int(statistics.waitingMergeCount),
@@ -149,11 +149,11 @@ struct SystemViewRows: Sendable {
     private static func statementRows(_ requests: RequestStatistics) -> [NodeStateTables.Row] {
         let prepared = Double(requests.preparedStatementCount)
         let regular = Double(requests.textStatementCount)
-        let figures: [(String, Double)] = [
+        let measurements: [(String, Double)] = [
             ("prepared_statements_executed", prepared), ("regular_statements_executed", regular),
             ("prepared_statements_ratio", prepared + regular == 0 ? 0 : prepared / (prepared + regular)),
         ]
-        return figures.map { ["name": .text($0), "value": .double($1)] }
+        return measurements.map { ["name": .text($0), "value": .double($1)] }
     }
 
     private static func batchRows(_ requests: RequestStatistics) -> [NodeStateTables.Row] {
@@ -214,33 +214,33 @@ struct SystemViewRows: Sendable {
     private func tableRows(_ view: String) async throws(AdminFailure) -> [NodeStateTables.Row] {
         let tables: [TableDefinition] = StoredTables.all(
             in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
-        let figures: [TableRoutes.TableFigures] = try await tableRoutes.figures(of: tables)
+        let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
         let requests: [UUID: TableRequests] =
             view.hasPrefix("coordinator") ? try await statistics.requests(byTable: true).byTable : [:]
         let seconds: Double = max(1, Double(uptime.nanoseconds) / 1e9)
-        return figures.map { figures in
-            let own: TableRequests = requests[figures.table.id] ?? TableRequests()
-            let statistics: TableStatistics = figures.statistics
+        return measurements.map { measurements in
+            let own: TableRequests = requests[measurements.table.id] ?? TableRequests()
+            let statistics: TableStatistics = measurements.statistics
             var row: NodeStateTables.Row
             switch view {
             case "disk_usage": row = ["mebibytes": .bigint(statistics.diskByteCount >> 20)]
             case "max_partition_size":
                 row = ["mebibytes": .bigint(Int(clamping: statistics.partitionByteCounts.maximum >> 20))]
             case "max_sstable_size": row = ["mebibytes": .bigint(statistics.largestFileByteCount >> 20)]
-            case "rows_per_read": row = SystemViewRows.perRead(figures.meters.rowsPerRead)
-            case "tombstones_per_read": row = SystemViewRows.perRead(figures.meters.tombstonesPerRead)
+            case "rows_per_read": row = SystemViewRows.perRead(measurements.meters.rowsPerRead)
+            case "tombstones_per_read": row = SystemViewRows.perRead(measurements.meters.tombstonesPerRead)
             case "local_read_latency":
-                row = SystemViewRows.latency(figures.meters.readNanoseconds, statistics.readCount, seconds)
+                row = SystemViewRows.latency(measurements.meters.readNanoseconds, statistics.readCount, seconds)
             case "local_write_latency":
-                row = SystemViewRows.latency(figures.meters.writeNanoseconds, statistics.writeCount, seconds)
+                row = SystemViewRows.latency(measurements.meters.writeNanoseconds, statistics.writeCount, seconds)
             case "local_scan_latency":
-                row = SystemViewRows.latency(figures.meters.rangeNanoseconds, statistics.rangeCount, seconds)
+                row = SystemViewRows.latency(measurements.meters.rangeNanoseconds, statistics.rangeCount, seconds)
             case "coordinator_read_latency": row = SystemViewRows.latency(own.readNanoseconds, nil, seconds)
             case "coordinator_write_latency": row = SystemViewRows.latency(own.writeNanoseconds, nil, seconds)
             default: row = SystemViewRows.latency(own.rangeNanoseconds, nil, seconds)
             }
-            row["keyspace_name"] = .text(figures.table.keyspace)
-            row["table_name"] = .text(figures.table.name)
+            row["keyspace_name"] = .text(measurements.table.keyspace)
+            row["table_name"] = .text(measurements.table.name)
             return row
         }
     }

@@ -48,11 +48,11 @@ struct ArchiveHistory {
     }
 
     /// The backups from which a restore of a scope may start, oldest first.
-    func bases(for wanted: BackupScope, among backups: [BackupManifest]) -> [BackupManifest] {
-        guard scope.contains(wanted), let first = versions.first else { return [] }
+    func bases(for requested: BackupScope, among backups: [BackupManifest]) -> [BackupManifest] {
+        guard scope.contains(requested), let first = versions.first else { return [] }
         let horizon: Int64 = horizon(among: backups) ?? .min
         return backups.filter {
-            $0.clusterID == cluster && $0.scope.contains(wanted) && $0.beganMicroseconds >= horizon
+            $0.clusterID == cluster && $0.scope.contains(requested) && $0.beganMicroseconds >= horizon
                 && $0.epoch >= first.epoch
         }.sorted { $0.capturedMicroseconds < $1.capturedMicroseconds }
     }
@@ -72,15 +72,15 @@ struct ArchiveHistory {
         fault(at: now - maximumLagMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
     }
 
-    func firstGap(after base: BackupManifest, in wanted: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
+    func firstGap(after base: BackupManifest, in requested: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
         let coverage: ArchiveCoverage = ArchiveCoverage(logs, base: base, holes: holes)
         let began: Int64 = base.beganMicroseconds
         let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [began]).filter { $0 >= began }
             .sorted()
-        var gaps: [Gap] = bypasses(after: base, in: wanted)
+        var gaps: [Gap] = bypasses(after: base, in: requested)
         for (index, time) in times.enumerated() {
-            guard let reason = fault(at: time, in: wanted, coverage) else { continue }
-            let resumes: Bool = times[index...].contains { fault(at: $0, in: wanted, coverage) == nil }
+            guard let reason = fault(at: time, in: requested, coverage) else { continue }
+            let resumes: Bool = times[index...].contains { fault(at: $0, in: requested, coverage) == nil }
             gaps.append(Gap(from: time, reason: reason, isFinal: resumes))
             break
         }
@@ -89,10 +89,10 @@ struct ArchiveHistory {
     }
 
     /// Returns why a QUORUM write made at `time` may be missing; nil if none can be.
-    private func fault(at time: Int64, in wanted: BackupScope, _ coverage: ArchiveCoverage) -> String? {
+    private func fault(at time: Int64, in requested: BackupScope, _ coverage: ArchiveCoverage) -> String? {
         guard let placement = placement(at: time) else { return "the archived replica placement is missing or corrupt" }
         let covered: Set<NodeID> = coverage.nodes(at: time)
-        for group in placement.groups(in: wanted) where group.nodes.count(where: covered.contains) < group.needed {
+        for group in placement.groups(in: requested) where group.nodes.count(where: covered.contains) < group.needed {
             return group.nodes.filter { !covered.contains($0) }.map { coverage.reason($0, at: time) }.joined(
                 separator: "; ")
         }
@@ -100,10 +100,10 @@ struct ArchiveHistory {
     }
 
     /// Returns the data changes that may be in neither the backup nor the archived mutations.
-    private func bypasses(after base: BackupManifest, in wanted: BackupScope) -> [Gap] {
+    private func bypasses(after base: BackupManifest, in requested: BackupScope) -> [Gap] {
         var gaps: [Gap] = []
         func add(_ table: BackupScope, at time: Int64, _ reason: String) {
-            if wanted.contains(table) { gaps.append(Gap(from: time, reason: reason, isFinal: true)) }
+            if requested.contains(table) { gaps.append(Gap(from: time, reason: reason, isFinal: true)) }
         }
         for event in logs.flatMap(\.events) where event.microseconds >= base.beganMicroseconds {
             switch event.kind {

@@ -14,9 +14,9 @@ extension ArchivePlan {
     /// - Throws: if the other replicas do not cover those segments.
     @discardableResult
     func replay(
-        _ repository: BackupRepository, tables wanted: [UUID: TokenRanges], _ apply: (ReplayBatch) async throws -> Void
+        _ repository: BackupRepository, tables neededTokens: [UUID: TokenRanges], _ apply: (ReplayBatch) async throws -> Void
     ) async throws -> [String] {
-        var filter: ReplayFilter = ReplayFilter(catalog.tables, wanted: wanted, times: times)
+        var filter: ReplayFilter = ReplayFilter(catalog.tables, wanted: neededTokens, times: times)
         var losses: [Loss] = []
         for source in sources where source.segmentsEnd > source.keys.start {
             for table in tables {

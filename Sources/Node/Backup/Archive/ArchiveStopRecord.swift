@@ -28,7 +28,7 @@ struct ArchiveStopRecord: Sendable {
     }
 
     /// Reads the record and removes it durably: after a later crash it would hide lost writes.
-    func take(log: Logger) async throws -> [UUID: Int64] {
+    func consume(log: Logger) async throws -> [UUID: Int64] {
         var ends: [UUID: Int64] = [:]
         do {
             guard let payload = try await record.load() else { return [:] }

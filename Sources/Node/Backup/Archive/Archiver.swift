@@ -28,7 +28,7 @@ package final class Archiver: @unchecked Sendable {
     /// The writers of dropped schedules, until their final upload is done.
     private var finishing: [ArchiveWriter] = []
     private var followed: ClusterMetadata?
-    private var stoppedAt: [UUID: Int64] = [:]
+    private var stoppedAtMicroseconds: [UUID: Int64] = [:]
     private var isUploading: Bool = false
     private var isStopped: Bool = false
 
@@ -40,8 +40,8 @@ package final class Archiver: @unchecked Sendable {
 
     /// Must be called before `follow`, and before the node accepts writes.
     package func start() async throws {
-        let ends: [UUID: Int64] = try await cleanStop.take(log: context.log)
-        await exclusively { self.stoppedAt = ends }
+        let ends: [UUID: Int64] = try await cleanStop.consume(log: context.log)
+        await exclusively { self.stoppedAtMicroseconds = ends }
     }
 
     /// Must be called with each version of the metadata, before the node applies it.
@@ -90,8 +90,8 @@ package final class Archiver: @unchecked Sendable {
             isStopped = true
             for writer in writers { writer.finish() }
             for writer in writers + finishing { await writer.wait() }
-            for writer in writers { stoppedAt[writer.id] = writer.finishedMicroseconds }
-            await cleanStop.store(stoppedAt, log: context.log)
+            for writer in writers { stoppedAtMicroseconds[writer.id] = writer.finishedMicroseconds }
+            await cleanStop.store(stoppedAtMicroseconds, log: context.log)
         }
     }
 
@@ -111,16 +111,16 @@ package final class Archiver: @unchecked Sendable {
         } catch {
             context.log.error("Cannot read the backup schedules", metadata: ["reason": "\(error)"])
         }
-        let wanted: [UUID] = schedules.map(\.archiveID)
-        let dropped: [ArchiveWriter] = writers.filter { !wanted.contains($0.id) }
-        let added: [ArchiveWriter] = zip(schedules, wanted).filter { _, id in !writers.contains { $0.id == id } }
+        let archiveIDs: [UUID] = schedules.map(\.archiveID)
+        let dropped: [ArchiveWriter] = writers.filter { !archiveIDs.contains($0.id) }
+        let added: [ArchiveWriter] = zip(schedules, archiveIDs).filter { _, id in !writers.contains { $0.id == id } }
             .map { makeWriter($0.0, metadata) }
         let isUnchanged: Bool =
             followed?.schema.epoch == metadata.schema.epoch && followed?.placementEpoch == metadata.placementEpoch
             && followed?.access == metadata.access
-        writers = writers.filter { wanted.contains($0.id) } + added
+        writers = writers.filter { archiveIDs.contains($0.id) } + added
         finishing += dropped
-        (followed, stoppedAt) = (metadata, [:])
+        (followed, stoppedAtMicroseconds) = (metadata, [:])
         for writer in isUnchanged ? added : writers + finishing { writer.follow(metadata) }
         if !added.isEmpty { await installTaps() }
         for writer in added where isUploading { writer.start() }
@@ -130,7 +130,7 @@ package final class Archiver: @unchecked Sendable {
     private func makeWriter(_ schedule: BackupSchedule, _ metadata: ClusterMetadata) -> ArchiveWriter {
         var origin: ArchiveLog.Origin = isUploading ? .scheduled : .restarted
         var start: Int64 = context.now
-        if let end = stoppedAt[schedule.archiveID], end <= start + ArchiveBuffer.clockToleranceMicroseconds / 2 {
+        if let end = stoppedAtMicroseconds[schedule.archiveID], end <= start + ArchiveBuffer.clockToleranceMicroseconds / 2 {
             (origin, start) = (.continued, end)
         } else if metadata.member(context.local) == nil {
             origin = .joined

@@ -100,7 +100,7 @@ extension ClusterMetadata {
     }
 
     /// Returns the job that a queued job has to wait for.
-    func obstacle(of job: BackupJob) throws -> BackupJob? {
+    func blockingJob(of job: BackupJob) throws -> BackupJob? {
         guard job.state == .queued else { return nil }
         let others: [BackupJob] = try openJobs().filter { $0.request.destination == job.request.destination }
         let running: [BackupJob] = others.filter { $0.state == .running }
@@ -114,7 +114,7 @@ extension ClusterMetadata {
 
     /// Starts a new term of a job, unless the job has changed since it was read, or has to wait.
     mutating func claim(_ seen: BackupJob, for node: NodeID) throws {
-        guard var job = try job(seen.id), !job.hasEnded, job.term == seen.term, try obstacle(of: job) == nil else {
+        guard var job = try job(seen.id), !job.hasEnded, job.term == seen.term, try blockingJob(of: job) == nil else {
             return
         }
         (job.driver, job.term, job.state) = (node, job.term + 1, .running)

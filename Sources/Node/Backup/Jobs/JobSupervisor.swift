@@ -15,7 +15,7 @@ final class JobSupervisor: @unchecked Sendable {
     private let gate: SerialGate = SerialGate()
     private var isStopped: Bool = false
     /// Why the last round could not start a job.
-    private(set) var obstacle: String?
+    private(set) var waitReason: String?
 
     init(_ context: BackupContext) {
         self.context = context
@@ -23,7 +23,7 @@ final class JobSupervisor: @unchecked Sendable {
     }
 
     func progress(of id: UUID) -> BackupProgress {
-        runs.last { $0.run.id == id }?.run.progress ?? BackupProgress(note: obstacle ?? "starting")
+        runs.last { $0.run.id == id }?.run.progress ?? BackupProgress(note: waitReason ?? "starting")
     }
 
     /// Does the work that the current metadata assigns to this node.
@@ -41,20 +41,20 @@ final class JobSupervisor: @unchecked Sendable {
             }
             orphaned = orphaned.filter { entry in open.contains { $0.id == entry.key } }
             let live: [NodeID] = context.liveMembers(in: metadata)
-            for job in open where isToBeDriven(job, live) { try await claim(job) }
+            for job in open where shouldClaim(job, live) { try await claim(job) }
             if context.runsSchedules(in: metadata) {
                 for schedule in try metadata.schedules() { try await startIfDue(schedule) }
             }
-            obstacle = nil
+            waitReason = nil
         } catch {
-            if obstacle == nil, !Task.isCancelled {
+            if waitReason == nil, !Task.isCancelled {
                 context.log.warning("Backup jobs cannot be started; retrying", metadata: ["reason": "\(error)"])
             }
-            obstacle = "\(error)"
+            waitReason = "\(error)"
         }
     }
 
-    private func isToBeDriven(_ job: BackupJob, _ live: [NodeID]) -> Bool {
+    private func shouldClaim(_ job: BackupJob, _ live: [NodeID]) -> Bool {
         guard let rank = live.firstIndex(of: context.local), !runs.contains(where: { $0.run.id == job.id }) else {
             return false
         }
@@ -70,7 +70,7 @@ final class JobSupervisor: @unchecked Sendable {
     }
 
     private func claim(_ seen: BackupJob) async throws {
-        guard try context.current().obstacle(of: seen) == nil else { return }
+        guard try context.current().blockingJob(of: seen) == nil else { return }
         let decided: ClusterMetadata = try await context.change { try $0.claim(seen, for: context.local) }
         guard let job = try decided.job(seen.id), job.driver == context.local, job.term == seen.term + 1,
             !job.hasEnded, !isStopped

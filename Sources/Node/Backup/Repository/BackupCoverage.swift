@@ -31,10 +31,10 @@ struct BackupCoverage: Report {
 
     /// Returns the tokens that have too few complete replicas.
     ///
-    /// - Parameter copies: for each replica, the tokens for which it is complete.
-    func uncovered(by copies: [TokenRanges]) -> TokenRanges {
+    /// - Parameter replicaRanges: for each replica, the tokens for which it is complete.
+    func uncovered(by replicaRanges: [TokenRanges]) -> TokenRanges {
         var held: [TokenRanges] = levels.map { _ in .none }
-        for copy in copies {
+        for copy in replicaRanges {
             for level in held.indices.reversed() {
                 held[level] = held[level].union(level == 0 ? copy : held[level - 1].intersection(copy))
             }

@@ -49,8 +49,8 @@ package struct BackupManifest {
     var unstreamedWarnings: [String] { warnings.filter { $0.contains("changed owners without streaming") } }
 
     /// Whether a scope can be restored from it.
-    func holds(_ wanted: BackupScope) -> Bool {
-        scope.contains(wanted) && (wanted == .cluster || contents.contains(wanted))
+    func holds(_ requested: BackupScope) -> Bool {
+        scope.contains(requested) && (requested == .cluster || contents.contains(requested))
     }
 
     func coverage(of keyspace: String) throws(BackupError) -> BackupCoverage {

@@ -47,8 +47,8 @@ struct NodeRestore {
         }
         for (table, id, tokens) in tables {
             for (part, copy) in source.replicas(of: id) {
-                let wanted: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
-                for file in copy.files where wanted.intersects(file.tokens) {
+                let neededTokens: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
+                for file in copy.files where neededTokens.intersects(file.tokens) {
                     task.progress.expect(file.object.byteCount)
                 }
             }
@@ -79,12 +79,12 @@ struct NodeRestore {
 
     private func load(_ tokens: TokenRanges, of table: UUID, in copy: BackupPart.Table, from node: NodeID) async throws
     {
-        while case let wanted = missing(tokens, of: table, in: copy, from: node), !wanted.isEmpty {
-            let files: [BackupPart.File] = copy.files.filter { wanted.intersects($0.tokens) }
+        while case let neededTokens = missing(tokens, of: table, in: copy, from: node), !neededTokens.isEmpty {
+            let files: [BackupPart.File] = copy.files.filter { neededTokens.intersects($0.tokens) }
             do {
-                try await ReplicaDownload(task: task, table: table, wanted: wanted).load(files)
+                try await ReplicaDownload(task: task, table: table, neededTokens: neededTokens).load(files)
                 let before: TokenRanges = ledger.loaded[table]?[node] ?? TokenRanges.none
-                ledger.loaded[table, default: [:]][node] = before.union(wanted)
+                ledger.loaded[table, default: [:]][node] = before.union(neededTokens)
                 for file in files { ledger.downloadedByteCount &+= file.object.byteCount }
             } catch let corrupt as ReplicaDownload.CorruptObject {
                 ledger.corrupt[corrupt.key] = corrupt.reason
@@ -96,14 +96,14 @@ struct NodeRestore {
     // MARK: The archive
 
     private func replay(_ archive: ArchivePlan) async throws {
-        var wanted: [UUID: TokenRanges] = [:]
+        var neededTokens: [UUID: TokenRanges] = [:]
         var targets: [UUID: UUID] = [:]
         for (table, id, tokens) in tables {
             let rest: TokenRanges = tokens.subtracting(ledger.replayed[table.id] ?? TokenRanges.none)
-            if !rest.isEmpty { (wanted[id], targets[id]) = (rest, table.id) }
+            if !rest.isEmpty { (neededTokens[id], targets[id]) = (rest, table.id) }
         }
-        if wanted.isEmpty { return }
-        let warnings: [String] = try await archive.replay(task.repository, tables: wanted) { batch in
+        if neededTokens.isEmpty { return }
+        let warnings: [String] = try await archive.replay(task.repository, tables: neededTokens) { batch in
             let byteCount: Int = batch.byteCount
             try await task.throttle.acquire(byteCount)
             ledger.downloadedByteCount &+= byteCount

@@ -14,7 +14,7 @@ struct ReplicaDownload: Sendable {
 
     let task: NodeTask
     let table: UUID
-    let wanted: TokenRanges
+    let neededTokens: TokenRanges
 
     /// The number of concurrent SSTable downloads.
     private static let width: Int = 3
@@ -45,7 +45,7 @@ struct ReplicaDownload: Sendable {
         try await requireSpace(for: file.object)
         do {
             try await download(file.object, to: path)
-            try await ingest.restore(path, visible: file.tokens, wanted: wanted)
+            try await ingest.restore(path, visible: file.tokens, wanted: neededTokens)
         } catch {
             // Report the original error. The next startup removes any leftover file.
             try? await disk.remove(path)

@@ -28,13 +28,13 @@ struct RestoredSchema: Sendable, Equatable {
             \.index.name)
         for (name, source) in saved.tables.sorted(by: { $0.key < $1.key }) {
             var columns: [ColumnDefinition] = source.columns
-            for (place, column) in columns.enumerated() {
+            for (columnIndex, column) in columns.enumerated() {
                 for (position, index) in column.indexes.enumerated() {
                     let isKept: Bool = name == source.name && !usedNames.contains(index.name)
                     let chosen: String =
                         isKept
                         ? index.name : SchemaNames.freeName("\(name)_\(column.name)_idx", usedNames.union(reserved))
-                    columns[place].indexes[position].name = chosen
+                    columns[columnIndex].indexes[position].name = chosen
                     usedNames.insert(chosen)
                 }
             }

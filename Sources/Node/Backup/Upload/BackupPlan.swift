@@ -38,12 +38,12 @@ struct BackupPlan {
 
     /// Builds a node's order. For each table, it offers the node's part of the newest backup that has the table.
     func order(for node: NodeID, catalog object: BackupObject, earlier: [BackupManifest]) -> BackupOrder {
-        var wanted: Set<BackupScope> = Set(catalog.contents)
+        var remainingScopes: Set<BackupScope> = Set(catalog.contents)
         var parts: [BackupObject] = []
-        for manifest in earlier.reversed() where !wanted.isDisjoint(with: manifest.contents) {
+        for manifest in earlier.reversed() where !remainingScopes.isDisjoint(with: manifest.contents) {
             guard let part = manifest.parts.first(where: { $0.node == node }) else { continue }
             parts.append(part.object)
-            wanted.subtract(manifest.contents)
+            remainingScopes.subtract(manifest.contents)
         }
         return BackupOrder(placementEpoch: metadata.placementEpoch, catalog: object, earlier: parts)
     }
@@ -56,7 +56,7 @@ struct BackupPlan {
             if unstreamed.isEmpty { continue }
             let owners: [String] = replicas.filter { !tokens(of: $0, in: keyspace).intersection(unstreamed).isEmpty }
                 .map(name)
-            let keepers: [String] = metadata.members.map(\.id)
+            let formerOwners: [String] = metadata.members.map(\.id)
                 .filter { !metadata.retained[keyspace, $0].unstreamed.isEmpty }.map(name)
             let recovery: String =
                 owners.isEmpty
@@ -65,7 +65,7 @@ struct BackupPlan {
             throw .invalid(
                 "Ranges of \(keyspace) changed owners without streaming, so a backup could lack rows that only their "
                     + "former owners have. To recover the rows, \(recovery). To discard them, run "
-                    + "'nodetool cleanup --force \(keyspace)' on \(keepers.joined(separator: ", ")).")
+                    + "'nodetool cleanup --force \(keyspace)' on \(formerOwners.joined(separator: ", ")).")
         }
         // The metadata lists ranges as unstreamed only once their change finishes.
         let topology: Topology = Topology(metadata, local: .none)
@@ -82,11 +82,11 @@ struct BackupPlan {
     }
 
     func requireCoverage(
-        despite failures: [BackupError], _ copies: (TableDefinition) -> [TokenRanges]
+        despite failures: [BackupError], _ replicaRanges: (TableDefinition) -> [TokenRanges]
     ) throws(BackupError) {
         for (keyspace, rule) in zip(catalog.schema.sortedKeyspaces, coverage) {
             for table in keyspace.backedUpTables {
-                let uncovered: TokenRanges = rule.uncovered(by: copies(table))
+                let uncovered: TokenRanges = rule.uncovered(by: replicaRanges(table))
                 if uncovered.isEmpty { continue }
                 throw .unavailable(
                     "Too few complete replicas of \(table.keyspace).\(table.name) can be backed up for "

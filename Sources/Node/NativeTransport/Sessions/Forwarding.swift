@@ -120,11 +120,11 @@ private final class ForwardedTrip: @unchecked Sendable {
     func run(_ requests: [ForwardedRequest]) {
         done.reserveCapacity(requests.count)
         executor.beginTurn()
-        var putOff: [ForwardedRequest] = []
+        var deferred: [ForwardedRequest] = []
         for request in requests {
-            if executor.isTurnOver, request.kind == .read { putOff.append(request) } else { request.run(self) }
+            if executor.isTurnOver, request.kind == .read { deferred.append(request) } else { request.run(self) }
         }
-        leave(with: putOff)
+        leave(with: deferred)
     }
 
     func add(_ request: ForwardedRequest) {
@@ -134,11 +134,11 @@ private final class ForwardedTrip: @unchecked Sendable {
         executor.loop.execute { self.leave() }
     }
 
-    private func leave(with putOff: [ForwardedRequest] = []) {
+    private func leave(with deferred: [ForwardedRequest] = []) {
         isLeaving = false
-        guard !done.isEmpty || !putOff.isEmpty else { return }
+        guard !done.isEmpty || !deferred.isEmpty else { return }
         session.executor.loop.execute { [session, done, shard = executor.index] in
-            if !putOff.isEmpty { session.requeue(putOff, for: shard) }
+            if !deferred.isEmpty { session.requeue(deferred, for: shard) }
             session.completeForwarded(done)
         }
         done = []

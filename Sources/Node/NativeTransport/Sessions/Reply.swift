@@ -26,10 +26,10 @@ struct Reply: Sendable {
         switch body {
         case .void: output.writeVoidResult()
         case .rows(let rows, let isSkipped, let isChanged):
-            let place = output.beginRows(
+            let rowsStart = output.beginRows(
                 rows.metadata, version: version, pagingState: rows.pagingState,
                 isSkipped: isSkipped && !rows.hasOwnMetadata, isChanged: isChanged)
-            output.endRows(place, rowCount: rows.rowCount)
+            output.endRows(rowsStart, rowCount: rows.rowCount)
         case .setKeyspace(let name): output.writeSetKeyspaceResult(name)
         case .prepared(let statement):
             output.writePreparedResult(

@@ -32,13 +32,13 @@ struct RequestRun {
         }
     }
 
-    /// - Parameter isDrawn: whether the request was sampled for tracing. The client is not given the trace ID.
-    init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], isDrawn: Bool) {
+    /// - Parameter isSampled: whether the request was sampled for tracing. The client is not given the trace ID.
+    init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], isSampled: Bool) {
         self.session = session
         self.header = header
         self.rawBody = body
         self.version = session.version
-        self.isSampled = isDrawn
+        self.isSampled = isSampled
     }
 
     private var executor: ShardExecutor { session.executor }
@@ -48,10 +48,10 @@ struct RequestRun {
         let client: Client = Client(session: session, address: running.client)
         let failure: CQLError? = await session.statements.run(running, for: client, beginningBy: latest) { run in
             let (body, payload) = try messageBody()
-            let isAsked: Bool = header.flags.contains(.tracing)
-            let trace: RequestTrace? = run.beginTrace(isStored: isAsked || isSampled, payload: payload)
+            let isTraceRequested: Bool = header.flags.contains(.tracing)
+            let trace: RequestTrace? = run.beginTrace(isStored: isTraceRequested || isSampled, payload: payload)
             reply = try await dispatch(body, &run)
-            if isAsked { reply.prefix.tracingID = trace?.id }
+            if isTraceRequested { reply.prefix.tracingID = trace?.id }
             reply.prefix.customPayload = payload
         }
         if let failure { return .failure(failure) }
@@ -116,10 +116,10 @@ struct RequestRun {
             result, isSkipped: isSkipped, isChanged: keepsColumns && (isOther || isSkipped && result.hasOwnMetadata))
     }
 
-    private func prepared(_ body: [UInt8], _ place: WireValue) throws -> PreparedStatement {
+    private func prepared(_ body: [UInt8], _ idField: WireValue) throws -> PreparedStatement {
         let span = body.span.bytes
-        guard let id = StatementID(span.bytes(of: place)), let statement = executor.prepared(id) else {
-            throw CQLError.unprepared(statementID: span.array(of: place) ?? [])
+        guard let id = StatementID(span.bytes(of: idField)), let statement = executor.prepared(id) else {
+            throw CQLError.unprepared(statementID: span.array(of: idField) ?? [])
         }
         return statement
     }

@@ -22,27 +22,27 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Runs an EXECUTE or a QUERY: inline if it is simple, otherwise as a task.
     @inline(__always)
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
-        let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
+        let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         #if PLANTS
-        if TestSwitches.skipsHotPath { return runCold(header, [UInt8](body), isDrawn: isDrawn) }
+        if TestSwitches.skipsHotPath { return runCold(header, [UInt8](body), isSampled: isSampled) }
         #endif
-        if header.flags.isEmpty, !isDrawn, !sessions.auditsRequests,
+        if header.flags.isEmpty, !isSampled, !sessions.auditsRequests,
             header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
         {
             return
         }
-        if !isDrawn, !sessions.auditsRequests, try runWithPayload(header, body) { return }
-        runCold(header, [UInt8](body), isDrawn: isDrawn)
+        if !isSampled, !sessions.auditsRequests, try runWithPayload(header, body) { return }
+        runCold(header, [UInt8](body), isSampled: isSampled)
     }
 
     /// Returns false if the request must take the general path.
     @inline(never)
     private func runWithPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) throws -> Bool {
         guard let body = keepPayload(header, whole) else { return false }
-        var isTaken = false
-        defer { if !isTaken { payloads.remove(for: header.stream) } }
-        isTaken = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
-        return isTaken
+        var isHandled = false
+        defer { if !isHandled { payloads.remove(for: header.stream) } }
+        isHandled = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
+        return isHandled
     }
 
     /// Returns false if the request must take the general path.
@@ -251,7 +251,7 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     private func recordFailure(_ failure: CQLError, _ kind: RequestKind) {
-        if let mishap = RequestStatistics.Mishap(failure) { executor.requests.note(mishap, kind) }
+        if let failureKind = RequestStatistics.Mishap(failure) { executor.requests.note(failureKind, kind) }
     }
 
     /// Counts a completed hot path request and records its latency.

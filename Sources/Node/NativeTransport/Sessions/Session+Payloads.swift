@@ -19,7 +19,7 @@ extension Session {
             let body = try? Envelope(header: header, body: whole).requestBody()
         else { return nil }
         let payload = UnsafeRawBufferPointer(rebasing: whole.dropLast(body.count))
-        guard payload.count <= Session.hotPayloadByteCount, (try? isOnlyPassedBack(payload.bytes)) == true else {
+        guard payload.count <= Session.hotPayloadByteCount, (try? isEchoOnly(payload.bytes)) == true else {
             return nil
         }
         payloads.insert([UInt8](payload), for: header.stream)
@@ -27,7 +27,7 @@ extension Session {
     }
 
     /// Whether the payload only needs echoing: it is not empty, its keys are ASCII, and it does not request a trace.
-    private func isOnlyPassedBack(_ payload: RawSpan) throws(DecodingError) -> Bool {
+    private func isEchoOnly(_ payload: RawSpan) throws(DecodingError) -> Bool {
         var reader = ByteReader(payload)
         let count: UInt16 = try reader.readUInt16()
         for _ in 0..<count {

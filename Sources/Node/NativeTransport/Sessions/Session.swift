@@ -158,12 +158,12 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         isReading = false
         noteActivity()
         // Requests that count in-flight bytes have already checked the byte limits.
-        var isTooMuch: Bool = inFlight.count > SessionLimits.streamLimit
+        var isOverLimit: Bool = inFlight.count > SessionLimits.streamLimit
         if !output.isEmpty, let connection {
             flush(to: connection)
-            if connection.unsentByteCount > limits.unsentByteCount { isTooMuch = true }
+            if connection.unsentByteCount > limits.unsentByteCount { isOverLimit = true }
         }
-        if isTooMuch { pauseIfFull() }
+        if isOverLimit { pauseIfFull() }
         if flow.isInterrupted { resumeOrClose() }
     }
 
@@ -247,8 +247,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         case .authResponse:
             try checkPassword(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         default:
-            let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
-            runCold(header, [UInt8](envelope.body), isDrawn: isDrawn)
+            let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
+            runCold(header, [UInt8](envelope.body), isSampled: isSampled)
         }
     }
 
@@ -280,8 +280,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     /// Runs a request as a task on the general path. Its bytes count as in flight until the response.
     ///
-    /// - Parameter isDrawn: whether the request was sampled for tracing.
-    func runCold(_ header: FrameHeader, _ body: [UInt8], isDrawn: Bool = false, isCharged: Bool = false) {
+    /// - Parameter isSampled: whether the request was sampled for tracing.
+    func runCold(_ header: FrameHeader, _ body: [UInt8], isSampled: Bool = false, isCharged: Bool = false) {
         if inFlight.mustShed {
             executor.requests.shedCount &+= 1
             return fail(header.stream, Session.overloaded)
@@ -300,7 +300,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         inFlight.taskQueued()
         executor.host.background.run("request", on: executor.loop) { [self] in
             inFlight.taskStarted()
-            let answer: Answer = await RequestRun(self, header, body, isDrawn: isDrawn).answer(
+            let answer: Answer = await RequestRun(self, header, body, isSampled: isSampled).answer(
                 request, beginningBy: latest)
             inFlight.end(byteCount: body.count)
             // A cancelled request has had its response, but the flush also resumes a session that waited for its end.
@@ -332,11 +332,11 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     /// A large result is sent immediately from its own buffer, without a copy.
     private func write(_ reply: Reply, _ stream: Int16) {
         defer { extendLifetime(reply) }
-        let isApart: Bool = frames.leavesApart(byteCount: reply.rows.count)
-        if isApart { flush() }
+        let isSentSeparately: Bool = frames.leavesApart(byteCount: reply.rows.count)
+        if isSentSeparately { flush() }
         frames.begin(.result, stream: stream, prefix: reply.prefix, into: &output)
         reply.writeHead(to: &output, version: version)
-        guard isApart else {
+        guard isSentSeparately else {
             output.write(reply.rows)
             return frames.end(in: &output)
         }

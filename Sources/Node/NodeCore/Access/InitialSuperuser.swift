@@ -66,9 +66,9 @@ struct InitialSuperuser {
         let password: String
         if let given { password = given } else { password = try await generatedPassword(in: path) }
         do {
-            let isMade: Bool = try await commitRole(password)
-            if isMade { logCreation(given == nil ? path : nil) }
-            if !isMade, given == nil { try? await host.disk.remove(path) }
+            let isCreated: Bool = try await commitRole(password)
+            if isCreated { logCreation(given == nil ? path : nil) }
+            if !isCreated, given == nil { try? await host.disk.remove(path) }
             return true
         } catch let failure as MetadataFailure {
             if isFirst {

@@ -8,13 +8,13 @@ package import Query
 /// plan for the same role.
 package struct BackupCommands: Sendable {
     private let service: BackupService
-    private let actor: Principal?
-    private var rights: BackupAuthorizer { BackupAuthorizer(actor) }
+    private let principal: Principal?
+    private var authorizer: BackupAuthorizer { BackupAuthorizer(principal) }
 
-    /// - Parameter actor: nil if authentication is disabled.
-    package init(_ service: BackupService, _ actor: Principal?) {
+    /// - Parameter principal: nil if authentication is disabled.
+    package init(_ service: BackupService, _ principal: Principal?) {
         self.service = service
-        self.actor = actor
+        self.principal = principal
     }
 
     /// Executes a statement of a CQL client. Failures are INVALID, because drivers retry most other errors.
@@ -41,8 +41,8 @@ package struct BackupCommands: Sendable {
         case .createSchedule(let name, let scope, let url, let ifNotExists):
             try await service.create(try plan.schedule(name, scope, url), ifNotExists: ifNotExists)
         case .dropSchedule(let name, let ifExists):
-            try await service.dropSchedule(name, ifExists: ifExists) { [rights] in
-                try rights.require(.backup, on: $0.scope.written)
+            try await service.dropSchedule(name, ifExists: ifExists) { [authorizer] in
+                try authorizer.require(.backup, on: $0.scope.written)
             }
         }
         return nil
@@ -50,15 +50,15 @@ package struct BackupCommands: Sendable {
 
     package func submit(_ plan: BackupPlan) async throws -> UUID {
         var request: BackupRequest = try plan.request()
-        if request.kind == .expire, let id = request.backup, (try? rights.require(.backup, on: .cluster)) == nil,
+        if request.kind == .expire, let id = request.backup, (try? authorizer.require(.backup, on: .cluster)) == nil,
             try await service.mayBeClusterBackup(id, in: request.destination)
         {
             throw CQLError.unauthorized(
                 message: "Only superusers can drop a backup of the cluster, or one whose manifest is missing or corrupt"
             )
         }
-        if request.kind == .restore, let actor, let keyspace = (request.target ?? request.scope).names.first {
-            let granted: PermissionSet = actor.permissions(on: .functions(keyspace: keyspace))
+        if request.kind == .restore, let principal, let keyspace = (request.target ?? request.scope).names.first {
+            let granted: PermissionSet = principal.permissions(on: .functions(keyspace: keyspace))
             request.mayChangeFunctions = granted.isSuperset(of: [.create, .alter])
         }
         return try await service.submit(request)
@@ -91,20 +91,20 @@ package struct BackupCommands: Sendable {
     }
 
     package func jobs() async throws -> BackupRows {
-        await rows(of: try await service.listedJobs().filter { rights.mayList($0.request.scope.written) })
+        await rows(of: try await service.listedJobs().filter { authorizer.mayList($0.request.scope.written) })
     }
 
     package func schedules() throws -> BackupRows {
-        BackupRows(try service.schedules().filter { rights.mayList($0.scope.written) })
+        BackupRows(try service.schedules().filter { authorizer.mayList($0.scope.written) })
     }
 
     private func cancel(_ id: UUID) async throws {
         let request: BackupRequest = try service.job(id).request
         switch request.kind {
-        case .backup: try rights.require(.backup, on: request.scope.written)
-        case .restore: try rights.require(.restore, on: (request.target ?? request.scope).written)
-        case .verify: try rights.requireReadingDestinations()
-        case .expire: try rights.require(.backup, on: nil)
+        case .backup: try authorizer.require(.backup, on: request.scope.written)
+        case .restore: try authorizer.require(.restore, on: (request.target ?? request.scope).written)
+        case .verify: try authorizer.requireReadingDestinations()
+        case .expire: try authorizer.require(.backup, on: nil)
         }
         try await service.cancel(id)
     }

@@ -20,16 +20,16 @@ struct CertificateWatch: Sendable {
     func begin() -> (any BackgroundWork)? {
         if certificates.expiries.isEmpty { return nil }
         return host.background.run("look at certificates", on: host.loops[0]) {
-            var news = CertificateLogPolicy()
+            var logPolicy = CertificateLogPolicy()
             while true {
                 for end in certificates.expiries {
-                    report(news.checkExpiry(end, at: host.time.wallMicroseconds / 1_000_000), of: end)
+                    report(logPolicy.checkExpiry(end, at: host.time.wallMicroseconds / 1_000_000), of: end)
                 }
                 do throws(CancellationError) {
                     try await host.time.sleep(for: CertificateWatch.interval)
                 } catch { return }
                 for (end, change) in await certificates.reloadChanged() {
-                    report(news.changed(change, of: end.port), of: end)
+                    report(logPolicy.changed(change, of: end.port), of: end)
                 }
             }
         }

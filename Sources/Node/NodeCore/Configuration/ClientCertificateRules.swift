@@ -47,11 +47,11 @@ final class ClientCertificateRules: Sendable {
     private func warn(_ message: Logger.Message, _ certificate: PeerCertificate, _ address: SocketAddress) {
         let name: String = certificate.uris.first ?? certificate.commonName ?? address.hostText
         let day: Int64 = time.wallMicroseconds / 86_400_000_000
-        let isNews: Bool = loggedNames.withLock { told in
-            if told.day != day { told = LoggedNames(day: day) }
-            return told.names.count < ClientCertificateRules.nameLimit && told.names.insert(name).inserted
+        let shouldLog: Bool = loggedNames.withLock { logged in
+            if logged.day != day { logged = LoggedNames(day: day) }
+            return logged.names.count < ClientCertificateRules.nameLimit && logged.names.insert(name).inserted
         }
-        guard isNews else { return }
+        guard shouldLog else { return }
         log.warning(
             message,
             metadata: [

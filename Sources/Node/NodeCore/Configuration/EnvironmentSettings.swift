@@ -43,7 +43,7 @@ package struct EnvironmentSettings: Sendable {
                 EditDistance.between(name, nearest) <= 2
             {
                 notices.append("The environment variable \(name) matches no setting. Did you mean \(nearest)?")
-            } else if !EnvironmentSettings.isForOthers(name), name != EnvironmentSettings.switchName {
+            } else if !EnvironmentSettings.isForeignVariable(name), name != EnvironmentSettings.switchName {
                 notices.append("The environment variable \(name) matches no setting and has no effect.")
             }
         }
@@ -57,11 +57,11 @@ package struct EnvironmentSettings: Sendable {
     }
 
     /// Whether a variable is for the client tools, or one that Kubernetes sets for each Service.
-    private static func isForOthers(_ name: String) -> Bool {
+    private static func isForeignVariable(_ name: String) -> Bool {
         let words: [Substring] = name.split(separator: "_")
-        let isOfService: Bool =
+        let isServiceVariable: Bool =
             words.contains("SERVICE") || words.contains("TCP") || words.count == 2 && words.last == "PORT"
-        return isOfService || name == "MARTLET_USERNAME" || name == "MARTLET_PASSWORD"
+        return isServiceVariable || name == "MARTLET_USERNAME" || name == "MARTLET_PASSWORD"
     }
 
     private static func set(
@@ -111,7 +111,7 @@ package struct EnvironmentSettings: Sendable {
         let known: [String] =
             EnvironmentSettings.cassandraNames.map(\.name) + EnvironmentSettings.withoutEffect.map(\.name)
         for (name, _) in variables
-        where name.hasPrefix("CASSANDRA_") && !known.contains(name) && !EnvironmentSettings.isForOthers(name) {
+        where name.hasPrefix("CASSANDRA_") && !known.contains(name) && !EnvironmentSettings.isForeignVariable(name) {
             notices.append("The environment variable \(name) has no effect.")
         }
         // Removing the quotes would rename clusters that were created with them.

@@ -66,8 +66,8 @@ package final class NodeCertificates: Sendable {
     ) async throws -> [any TransportSecurity] {
         let files: Files = try await read()
         let securities: [any TransportSecurity] = try await files.prepare()
-        let made = Port(port: port, setting: setting, securities: securities, read: read, digest: files.digest)
-        ports.withLock { $0.append(made) }
+        let registered = Port(port: port, setting: setting, securities: securities, read: read, digest: files.digest)
+        ports.withLock { $0.append(registered) }
         return securities
     }
 

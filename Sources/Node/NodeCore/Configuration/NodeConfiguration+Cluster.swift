@@ -87,28 +87,28 @@ package enum NodeAddresses {
     typealias SeedEntry = (name: String, port: Int)
 
     /// Parses the setting `seeds`: comma-separated host names or addresses, each with an optional port.
-    static func seeds(_ text: String, standardPort: Int) throws(ConfigurationError) -> [SeedEntry] {
+    static func seeds(_ text: String, defaultPort: Int) throws(ConfigurationError) -> [SeedEntry] {
         var seeds: [SeedEntry] = []
         for entry in text.split(separator: ",") {
             let trimmed: String = String(entry.filter { $0 != " " })
-            if !trimmed.isEmpty { seeds.append(try parseSeed(trimmed, standardPort)) }
+            if !trimmed.isEmpty { seeds.append(try parseSeed(trimmed, defaultPort)) }
         }
         return seeds
     }
 
     /// Parses `name`, `name:port`, `[IPv6]:port` or a bare IPv6 address.
-    private static func parseSeed(_ text: String, _ standardPort: Int) throws(ConfigurationError) -> SeedEntry {
+    private static func parseSeed(_ text: String, _ defaultPort: Int) throws(ConfigurationError) -> SeedEntry {
         let refusal = ConfigurationError("Invalid entry \"\(text)\" for setting seeds: expected host or host:port.")
         if text.hasPrefix("[") {
             guard let end = text.firstIndex(of: "]") else { throw refusal }
             let name = String(text[text.index(after: text.startIndex)..<end])
             let rest: Substring = text[text.index(after: end)...]
-            if rest.isEmpty { return (name, standardPort) }
+            if rest.isEmpty { return (name, defaultPort) }
             guard rest.hasPrefix(":"), let port = UInt16(rest.dropFirst()) else { throw refusal }
             return (name, Int(port))
         }
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
-        if parts.count != 2 { return (text, standardPort) }
+        if parts.count != 2 { return (text, defaultPort) }
         guard let port = UInt16(parts[1]) else { throw refusal }
         return (String(parts[0]), Int(port))
     }

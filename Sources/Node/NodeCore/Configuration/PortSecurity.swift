@@ -58,9 +58,9 @@ package struct PortSecurity {
                 "Internode TLS requires \(keys.trusted.name): the CAs that sign node certificates.")
         }
         // Peers in the same rack or datacenter may use plaintext, and their location is known only after the handshake.
-        let takesBoth: Bool = isOptional || encryption != .all
-        let made: [any TransportSecurity] = try await certificates.register(.nodes, keys.certificate.name) {
-            let listening: ServerSecurity = try await server(keys, takesBoth)
+        let acceptsPlaintext: Bool = isOptional || encryption != .all
+        let securities: [any TransportSecurity] = try await certificates.register(.nodes, keys.certificate.name) {
+            let listening: ServerSecurity = try await server(keys, acceptsPlaintext)
             return files(of: listening) {
                 [try await prepare(listening, keys), try await outboundSecurity(listening, keys)]
             }
@@ -68,8 +68,8 @@ package struct PortSecurity {
         var settings: MessageSettings = plain
         settings.encryption = encryption
         settings.acceptsPlaintext = isOptional
-        settings.inboundSecurity = made[0]
-        if encryption != .none { settings.outboundSecurity = made[1] }
+        settings.inboundSecurity = securities[0]
+        if encryption != .none { settings.outboundSecurity = securities[1] }
         return settings
     }
 

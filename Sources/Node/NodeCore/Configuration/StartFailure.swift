@@ -20,9 +20,9 @@ package enum StartFailure {
         case DiskError.outOfSpace(let path), StorageError.outOfSpace(let path):
             return "No space is left for \(path)."
         case StorageError.damaged(let file, _, _):
-            let words = "Stored data cannot be read: \(error)."
-            guard let name = file.split(separator: "/").last, name.hasPrefix("commitlog-") else { return words }
-            return words
+            let summary = "Stored data cannot be read: \(error)."
+            guard let name = file.split(separator: "/").last, name.hasPrefix("commitlog-") else { return summary }
+            return summary
                 + " To start without the lost data, start once with --set commit_failure_policy=ignore, then repair."
         case NetworkError.addressInUse(let address):
             return "The address \(address) is in use, possibly by another node. For clients, choose another with "
@@ -30,8 +30,8 @@ package enum StartFailure {
         case NetworkError.failed(99, _):
             return "A listen address does not belong to this machine: check listen_address and rpc_address."
         default:
-            let words: String = StorageFailure.message(error)
-            return words.hasSuffix(".") ? words : "\(words.prefix(1).uppercased())\(words.dropFirst())."
+            let summary: String = StorageFailure.message(error)
+            return summary.hasSuffix(".") ? summary : "\(summary.prefix(1).uppercased())\(summary.dropFirst())."
         }
     }
 }

@@ -9,12 +9,12 @@ extension NodeStart {
         let log: Logger = logs.logger("storage")
         let violations: GuardrailLog = GuardrailLog(log: parts.log, time: host.time)
         parts.group.guardrails.listen { violations.note($0) }
-        let works: [any BackgroundWork] = [
+        let tasks: [any BackgroundWork] = [
             DiskUsageWatch(parts: parts, log: log).begin(), SSTableWatch(parts: parts, log: log).begin(),
         ]
         open.add(.guardrails) {
-            for work in works { work.cancel() }
-            for work in works { await work.wait() }
+            for work in tasks { work.cancel() }
+            for work in tasks { await work.wait() }
         }
     }
 }

@@ -17,8 +17,8 @@ final class ClusterWatch: Sendable {
         var isAlive = false
         var isReady = false
         /// Whether clients were last told that the node is up.
-        var isShownUp = false
-        var isShownMember = false
+        var isAnnouncedUp = false
+        var isAnnouncedMember = false
         var schemaVersion: UUID?
         var epoch: UInt64 = 0
     }
@@ -28,7 +28,7 @@ final class ClusterWatch: Sendable {
         var members: [Member] = []
         /// The schema epoch, and when this node reached it, in monotonic nanoseconds.
         var schemaEpoch: UInt64 = 0
-        var schemaChangedAt: UInt64 = 0
+        var schemaChangedAtNanoseconds: UInt64 = 0
         var events: [Event] = []
     }
 
@@ -40,10 +40,10 @@ final class ClusterWatch: Sendable {
     private let time: any TimeSource
     private let notifyClients: @Sendable (Event) -> Void
 
-    init(local: NodeID, time: any TimeSource, tell: @escaping @Sendable (Event) -> Void) {
+    init(local: NodeID, time: any TimeSource, notifyClients: @escaping @Sendable (Event) -> Void) {
         self.local = local
         self.time = time
-        self.notifyClients = tell
+        self.notifyClients = notifyClients
     }
 
     // MARK: Inputs
@@ -57,16 +57,16 @@ final class ClusterWatch: Sendable {
                 var peer: Peer = state.peers[member.id] ?? Peer()
                 if member.state == .left {
                     // Clients also know peers from `system.peers` that have not been up since this node started.
-                    guard peer.isShownMember || old?.state.isOwner == true else { continue }
+                    guard peer.isAnnouncedMember || old?.state.isOwner == true else { continue }
                     state.peers[member.id] = nil
                     state.events.append(.topology(.removedNode, NodeAddresses.endpoint(member.native)))
                     continue
                 }
-                if let old, peer.isShownMember, old.native != member.native {
+                if let old, peer.isAnnouncedMember, old.native != member.native {
                     state.events.append(.topology(.removedNode, NodeAddresses.endpoint(old.native)))
-                    peer.isShownMember = false
-                    peer.isShownUp = false
-                } else if let old, peer.isShownMember, old.tokens != member.tokens {
+                    peer.isAnnouncedMember = false
+                    peer.isAnnouncedUp = false
+                } else if let old, peer.isAnnouncedMember, old.tokens != member.tokens {
                     state.events.append(.topology(.movedNode, NodeAddresses.endpoint(member.native)))
                 }
                 state.peers[member.id] = peer
@@ -80,7 +80,7 @@ final class ClusterWatch: Sendable {
         state.withLock { state in
             guard state.schemaEpoch != epoch else { return }
             state.schemaEpoch = epoch
-            state.schemaChangedAt = time.monotonicNanoseconds
+            state.schemaChangedAtNanoseconds = time.monotonicNanoseconds
         }
     }
 
@@ -109,12 +109,12 @@ final class ClusterWatch: Sendable {
         guard var peer = state.peers[member.id], member.state.isOwner else { return }
         let isUp: Bool = peer.isAlive && peer.isReady
         let endpoint: InetEndpoint = NodeAddresses.endpoint(member.native)
-        if isUp, !peer.isShownMember {
-            peer.isShownMember = true
+        if isUp, !peer.isAnnouncedMember {
+            peer.isAnnouncedMember = true
             state.events.append(.topology(.newNode, endpoint))
         }
-        if isUp != peer.isShownUp {
-            peer.isShownUp = isUp
+        if isUp != peer.isAnnouncedUp {
+            peer.isAnnouncedUp = isUp
             state.events.append(.status(isUp ? .up : .down, endpoint))
         }
         state.peers[member.id] = peer
@@ -137,7 +137,7 @@ final class ClusterWatch: Sendable {
     /// so it is briefly assumed to have this node's version. That keeps drivers from waiting needlessly.
     func peers(_ schema: Schema) -> [PeerDescription] {
         state.withLock { state in
-            let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAt < ClusterWatch.gossipDelayNanoseconds
+            let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAtNanoseconds < ClusterWatch.gossipDelayNanoseconds
             return state.members.filter { $0.id != local && $0.state.isOwner }.map { member in
                 let peer: Peer = state.peers[member.id] ?? Peer()
                 let isBehind: Bool = peer.epoch < state.schemaEpoch && !(isFresh && peer.isAlive)

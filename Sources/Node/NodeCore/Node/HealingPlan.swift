@@ -37,7 +37,7 @@ struct HealingPlan: Sendable {
         /// does not wait for them, but it does wait for this node to be complete.
         let departing: [NodeID]
         /// The former replicas that retain some of the tokens.
-        let keepers: [Holder]
+        let formerOwners: [Holder]
     }
 
     private let local: NodeID
@@ -51,26 +51,26 @@ struct HealingPlan: Sendable {
 
     /// - Parameters:
     ///   - placements: the table's placement; for Paxos state, those of all keyspaces.
-    ///   - givenUp: nodes that an operator has declared dead. Their replacement may be waiting for this node.
-    ///   - keepers: all members with the table's unstreamed ranges that they retain; empty for a system table.
+    ///   - declaredDead: nodes that an operator has declared dead. Their replacement may be waiting for this node.
+    ///   - formerOwners: all members with the table's unstreamed ranges that they retain; empty for a system table.
     ///   - gained: when this node became a replica of the tokens that it has not streamed.
     init(
-        _ lost: TokenRanges, _ placements: [Placement], local: NodeID, givenUp: Set<NodeID>, keepers: [Holder],
+        _ lost: TokenRanges, _ placements: [Placement], local: NodeID, declaredDead: Set<NodeID>, formerOwners: [Holder],
         gained: TokenTimeMap, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
         self.gained = gained
-        self.declaredDead = givenUp
+        self.declaredDead = declaredDead
         self.local = local
         self.topology = topology
         for placement in placements {
-            if let own = keepers.first(where: { $0.node == local }) {
+            if let own = formerOwners.first(where: { $0.node == local }) {
                 unstreamed = findUnstreamed(lost, retained: own.tokens, in: placement)
             }
-            let wanted: TokenRanges = TokenRanges(HealingPlan.complete(lost, unstreamed))
+            let neededTokens: TokenRanges = TokenRanges(HealingPlan.complete(lost, unstreamed))
             for placed in placement.ranges {
                 let set: ReplicaSet = placed.replicas
                 guard set.natural.contains(local) || set.pending.contains(local) else { continue }
-                let tokens = TokenRanges(TokenRanges([placed.range]).runs.flatMap { wanted.clamped(to: $0).runs })
+                let tokens = TokenRanges(TokenRanges([placed.range]).runs.flatMap { neededTokens.clamped(to: $0).runs })
                 if tokens.isEmpty { continue }
                 let departing: [NodeID] = set.natural.filter { node in
                     let datacenter: String = topology.member(node)?.datacenter ?? ""
@@ -82,15 +82,15 @@ struct HealingPlan: Sendable {
                                 }
                         }
                 }
-                let former: [Holder] = keepers.compactMap { node, kept, partial -> Holder? in
+                let former: [Holder] = formerOwners.compactMap { node, kept, partial -> Holder? in
                     let common = TokenRanges(tokens.runs.flatMap { kept.clamped(to: $0).runs })
-                    return node == local || givenUp.contains(node) || common.isEmpty ? nil : (node, common, partial)
+                    return node == local || declaredDead.contains(node) || common.isEmpty ? nil : (node, common, partial)
                 }
                 pieces.append(
                     Piece(
                         tokens: tokens, replicas: set.natural, strategy: set.strategy, omitsDead: set.omitsDead,
                         departing: departing,
-                        keepers: former))
+                        formerOwners: former))
             }
         }
     }
@@ -118,7 +118,7 @@ struct HealingPlan: Sendable {
         var runs: [NodeID: [ClosedRange<Token>]] = [:]
         for piece in pieces {
             for node in piece.replicas where node != local { runs[node, default: []] += piece.tokens.runs }
-            for (node, tokens, _) in piece.keepers { runs[node, default: []] += tokens.runs }
+            for (node, tokens, _) in piece.formerOwners { runs[node, default: []] += tokens.runs }
         }
         return runs.sorted { $0.key < $1.key }.map { ($0.key, TokenRanges($0.value)) }
     }
@@ -138,7 +138,7 @@ struct HealingPlan: Sendable {
     ///   - destroyed: the tokens in which this node or a source may have lost writes that it had stored.
     func obstacle(lacking: [NodeID: TokenRanges], destroyed: TokenRanges = .none) -> Obstacle? {
         var missing: Set<NodeID> = []
-        var lasting: Obstacle? = pieces.isEmpty && !unstreamed.isEmpty ? .onlyReplica : nil
+        var permanent: Obstacle? = pieces.isEmpty && !unstreamed.isEmpty ? .onlyReplica : nil
         for piece in pieces {
             let others: [NodeID] = piece.replicas.filter { $0 != local }
             let incomplete: [NodeID] = others.filter { node in
@@ -157,24 +157,24 @@ struct HealingPlan: Sendable {
             let isGained: Bool = piece.tokens.runs.allSatisfy { gained.smallest(in: $0) > 0 }
             if isGained, !others.isEmpty, !others.contains(where: isLocal) {
                 // The only replica in a datacenter was its whole local quorum.
-                missing.formUnion(piece.keepers.map(\.node).filter { isLocal($0) && lacking[$0] == nil })
+                missing.formUnion(piece.formerOwners.map(\.node).filter { isLocal($0) && lacking[$0] == nil })
             }
             if isGained, !incomplete.isEmpty {
-                for (node, tokens, partial) in piece.keepers {
+                for (node, tokens, partial) in piece.formerOwners {
                     if lacking[node] == nil { missing.insert(node) }
                     let unproven: TokenRanges? = lacking[node]?.union(partial).union(destroyed)
                     whole = whole.union(TokenRanges(HealingPlan.complete(tokens, unproven)))
                 }
             }
             if others.isEmpty {
-                lasting = lasting ?? .onlyReplica
+                permanent = permanent ?? .onlyReplica
             } else if !piece.tokens.runs.allSatisfy({ whole.contains($0) }) {
-                lasting = .noCompleteReplica
+                permanent = .noCompleteReplica
                 missing.formUnion(
                     piece.departing.filter { $0 != local && lacking[$0] == nil && !declaredDead.contains($0) })
             }
         }
-        return missing.isEmpty ? lasting : .unavailable(missing.sorted())
+        return missing.isEmpty ? permanent : .unavailable(missing.sorted())
     }
 
     /// The tokens with a replica that has not streamed. If it returns, it may have the only copy of writes that this node lost.

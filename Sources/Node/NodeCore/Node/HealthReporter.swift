@@ -17,10 +17,10 @@ package final class HealthReporter: Sendable {
     package var current: NodeHealth { held.withLock { $0 } }
 
     /// Sets the reason for a degraded condition, or clears the condition if `reason` is nil.
-    package func note(_ lack: NodeHealth.Impairment, _ reason: String?) {
+    package func note(_ impairment: NodeHealth.Impairment, _ reason: String?) {
         let (before, after): (String?, NodeHealth) = held.withLock { condition in
-            let before: String? = condition[lack]
-            condition[lack] = reason
+            let before: String? = condition[impairment]
+            condition[impairment] = reason
             return (before, condition)
         }
         guard before != reason else { return }
@@ -33,9 +33,9 @@ package final class HealthReporter: Sendable {
         }
         if let reason, before == nil {
             log.error(
-                "This node is degraded", metadata: ["lack": "\(lack.rawValue)", "reason": "\(reason)"])
+                "This node is degraded", metadata: ["lack": "\(impairment.rawValue)", "reason": "\(reason)"])
         } else if reason == nil {
-            log.notice("This node has recovered from a degraded condition", metadata: ["lack": "\(lack.rawValue)"])
+            log.notice("This node has recovered from a degraded condition", metadata: ["lack": "\(impairment.rawValue)"])
         }
     }
 }

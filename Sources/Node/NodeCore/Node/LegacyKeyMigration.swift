@@ -19,13 +19,13 @@ struct LegacyKeyMigration {
     func start() -> any BackgroundWork {
         host.background.run("put keys in order", on: host.loops[0]) {
             var hasFailed = false
-            var lookCount = 0
+            var pollCount = 0
             while true {
                 var pause: Duration = LegacyKeyMigration.checkInterval
                 do {
                     let count: Int = try await group.migrateLegacyKeys()
-                    lookCount += 1
-                    if count == 0, lookCount > 1 { return }
+                    pollCount += 1
+                    if count == 0, pollCount > 1 { return }
                     if count > 0 {
                         log.info("Moved rows whose keys had sets or maps out of order", metadata: ["rows": "\(count)"])
                     }

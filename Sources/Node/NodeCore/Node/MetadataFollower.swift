@@ -132,11 +132,11 @@ actor MetadataFollower {
             }
             try await parts.missed.finish(metadata)
         } catch {
-            let words: String = StorageFailure.message(error)
+            let reason: String = StorageFailure.message(error)
             log.error(
                 "Cannot apply a cluster metadata change on this node; retrying",
-                metadata: ["epoch": "\(metadata.epoch)", "reason": "\(words)"])
-            applied.failed(words)
+                metadata: ["epoch": "\(metadata.epoch)", "reason": "\(reason)"])
+            applied.failed(reason)
             return tryAgainLater(parts)
         }
         await parts.views.follow(metadata)

@@ -16,11 +16,11 @@ package final class NodeLoad: Sendable {
     init(of engine: StorageEngine, _ metadata: MetadataLog, through gossip: GossipLoop, on host: Host) {
         let time: any TimeSource = host.time
         self.work = host.background.run("tell the load", on: host.loops[0]) {
-            var told: Int?
+            var publishedByteCount: Int?
             while true {
                 let byteCount: Int = await NodeLoad.byteCount(of: engine, metadata.current?.schema ?? Schema())
-                if told.map({ abs(byteCount - $0) > $0 / 100 }) ?? true {
-                    told = byteCount
+                if publishedByteCount.map({ abs(byteCount - $0) > $0 / 100 }) ?? true {
+                    publishedByteCount = byteCount
                     // Cassandra tools expect this value to have a decimal point.
                     gossip.publish(.load, "\(byteCount).0")
                 }

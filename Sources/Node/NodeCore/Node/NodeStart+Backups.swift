@@ -5,7 +5,7 @@ import Storage
 extension NodeStart {
     /// Starts archiving, which must happen before the node accepts writes.
     func openBackups(
-        _ place: ClusterMembership, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair,
+        _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine, _ repair: NodeRepair,
         _ staging: RestoreStaging
     ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
@@ -16,7 +16,7 @@ extension NodeStart {
         let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration[.backupDestinations])
         let service: BackupService = BackupService(
             BackupContext(
-                metadata: place.metadata, engine: engine, coordination: data.coordination,
+                metadata: membership.metadata, engine: engine, coordination: data.coordination,
                 watermarks: repair.watermarks,
                 destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
                 staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),

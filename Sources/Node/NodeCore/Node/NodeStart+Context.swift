@@ -11,15 +11,15 @@ import Query
 extension NodeStart {
     /// Gives statements access to the parts of the node other than its data.
     func makeContext(
-        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ watch: ClusterWatch,
+        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ watch: ClusterWatch,
         _ sessions: [any ClientSessions],
         _ authenticator: Authenticator, _ admin: any NodeManagement
     ) async throws -> NodeContext {
         let description = LocalNodeDescription(
             hostID: local.hostID, clusterName: local.clusterName, dataCenter: local.dataCenter, rack: local.rack,
-            tokens: local.tokens, generation: local.generation, broadcast: NodeAddresses.endpoint(place.internode),
-            listen: NodeAddresses.endpoint(place.listen), native: NodeAddresses.endpoint(place.native))
-        let metadata: MetadataLog = place.metadata
+            tokens: local.tokens, generation: local.generation, broadcast: NodeAddresses.endpoint(membership.internode),
+            listen: NodeAddresses.endpoint(membership.listen), native: NodeAddresses.endpoint(membership.native))
+        let metadata: MetadataLog = membership.metadata
         let sources = NodeContext.Sources(
             present: { [truncations = data.coordination.parts.truncations] schema in
                 var own: LocalNodeDescription = description
@@ -32,7 +32,7 @@ extension NodeStart {
             }, clients: { sessions.flatMap(\.descriptions) }, settings: admin.liveSettings,
             access: { authenticator.rules }, liveRows: admin.liveRows)
         let schemaChanges: SchemaChanges = try configuration.schemaChanges(
-            log: metadata, coordination: data.coordination, applied: place.follower.applied)
+            log: metadata, coordination: data.coordination, applied: membership.follower.applied)
         let limits: QueryLimits = try configuration.queryLimits()
         let roleChanges = RoleChanges(
             log: metadata, host: host, timeout: configuration.execution.timeouts.other, liveness: data.gossip.liveness)

@@ -8,14 +8,14 @@ import Query
 
 extension NodeStart {
     /// Starts gossip, and the background work that depends on knowing which nodes are up.
-    func beginGossip(_ data: DataParts, _ place: ClusterMembership, _ watch: ClusterWatch) async {
+    func beginGossip(_ data: DataServices, _ membership: ClusterMembership, _ watch: ClusterWatch) async {
         let gossip: GossipLoop = data.gossip
-        let service: MessageService = place.messages.service
+        let service: MessageService = membership.messages.service
         let clusterLog: Logger = logs.logger("cluster")
         open.add(.gossip) { await gossip.stop() }
         open.add(.hintDelivery) { await data.delivery.stop() }
         open.add(.batchLog) { await data.coordination.stopReplays() }
-        place.messages.listen(gossip)
+        membership.messages.listen(gossip)
         gossip.listen { node, key, value in
             watch.gossipReceived(node, key, value)
             guard key == .condition else { return }
@@ -26,7 +26,7 @@ extension NodeStart {
                     "A node is degraded", metadata: ["host.id": "\(node)", "reason": "\(condition)"])
             }
         }
-        gossip.liveness.listen { [departed = place.follower.departed] node, isAlive in
+        gossip.liveness.listen { [departed = membership.follower.departed] node, isAlive in
             clusterLog.notice("A node is \(isAlive ? "up" : "down")", metadata: ["host.id": "\(node)"])
             if !isAlive, !departed.contains(node) { service.disconnect(from: node) }
             watch.livenessChanged(node, isAlive: isAlive)
@@ -43,8 +43,8 @@ extension NodeStart {
         gossip.publish(.releaseVersion, ServerVersions.release)
         gossip.publish(.formats, "\(configuration.formats)")
         gossip.publish(.martletRelease, Release.name)
-        gossip.publish(.nativeAddress, place.native.description)
-        gossip.publish(.internodeAddress, place.internode.description)
+        gossip.publish(.nativeAddress, membership.native.description)
+        gossip.publish(.internodeAddress, membership.internode.description)
         gossip.start()
     }
 }

@@ -27,17 +27,17 @@ extension NodeStart {
 
     /// Returns the member that this node is to replace, if any.
     func deadNode(
-        _ known: ClusterMetadata, _ place: ClusterMembership, _ ring: RingOperations, for node: NodeID
+        _ known: ClusterMetadata, _ membership: ClusterMembership, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
         let text: String = configuration[.replaceAddressFirstBoot]
-        guard text.isEmpty else { return try await addressedNode(text, known, place) }
+        guard text.isEmpty else { return try await addressedNode(text, known, membership) }
         let name: String = configuration[.nodeName]
         guard let member = known.namesake(of: node, called: name) else { return nil }
         try check(member, called: name)
         log.notice(
             "A node with this name is already a member; it will be replaced if it is dead",
             metadata: ["node.name": "\(name)", "host.id": "\(member.id)", "internode.address": "\(member.internode)"])
-        try await waitUntilSilent(member, called: name, place, ring)
+        try await waitUntilSilent(member, called: name, membership, ring)
         try NodeStart.checkReplicas(of: member, called: name, in: known)
         return member
     }
@@ -69,7 +69,7 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ place: ClusterMembership) async throws
+    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ membership: ClusterMembership) async throws
         -> Member
     {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
@@ -81,7 +81,7 @@ extension NodeStart {
         }
         try check(member, called: text)
         // If the member had this node's address, the ping would only reach this node.
-        if member.internode != place.internode, await respondsToPing(member, place) {
+        if member.internode != membership.internode, await respondsToPing(member, membership) {
             throw ConfigurationError("Cannot replace a live node: \(text) answers")
         }
         return member
@@ -103,13 +103,13 @@ extension NodeStart {
 
     /// No operator has declared the node dead, so one missed response is not enough.
     private func waitUntilSilent(
-        _ member: Member, called name: String, _ place: ClusterMembership, _ ring: RingOperations
+        _ member: Member, called name: String, _ membership: ClusterMembership, _ ring: RingOperations
     ) async throws {
         var silence = 0
         for _ in 0..<NodeStart.maximumCheckCount {
             try await host.time.sleep(for: .seconds(1))
-            let isHeard: Bool = await ring.witness.isSeenAlive(member.id)
-            if isHeard { silence = 0 } else { silence = await respondsToPing(member, place) ? 0 : silence + 1 }
+            let isSeenAlive: Bool = await ring.witness.isSeenAlive(member.id)
+            if isSeenAlive { silence = 0 } else { silence = await respondsToPing(member, membership) ? 0 : silence + 1 }
             if silence == NodeStart.requiredSilentCheckCount { return }
         }
         throw ConfigurationError(
@@ -117,9 +117,9 @@ extension NodeStart {
                 + "unset.")
     }
 
-    private func respondsToPing(_ member: Member, _ place: ClusterMembership) async -> Bool {
+    private func respondsToPing(_ member: Member, _ membership: ClusterMembership) async -> Bool {
         do throws(MessageFailure) {
-            _ = try await place.messages.service.request(.ping, [], to: member.id, timeout: .seconds(2))
+            _ = try await membership.messages.service.request(.ping, [], to: member.id, timeout: .seconds(2))
             return true
         } catch .refused(_, let code, _) {
             // A `wrongNode` rejection means that a different node now has the address.

@@ -17,33 +17,33 @@ extension NodeStart {
 
     /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
-        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ streams: NodeStreams, _ repair: NodeRepair
+        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ streams: NodeStreams, _ repair: NodeRepair
     ) -> RingOperations {
         let hints: HintStore = data.hints
         let leave = DecommissionDrain(
-            local: NodeID(local.hostID), metadata: place.metadata, hints: hints, delivery: data.delivery,
+            local: NodeID(local.hostID), metadata: membership.metadata, hints: hints, delivery: data.delivery,
             batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host, log: self.log)
         var parts = RingOperations.Parts(
-            host: host, local: NodeID(local.hostID), log: place.metadata, messenger: place.messages.service,
+            host: host, local: NodeID(local.hostID), log: membership.metadata, messenger: membership.messages.service,
             liveness: data.gossip.liveness, keeper: data.coordination, receiver: streams, ranges: streams,
             takeLeave: { await leave.drainBeforeLeaving() }, stay: { await leave.cancelLeave() },
             forget: { [delivery = data.delivery, id = NodeID(local.hostID)] in await delivery.redirect($0, to: id) })
         let log: Logger = self.log
-        parts.waits = { change, words in
+        parts.waits = { change, reason in
             log.info(
                 "A topology change is waiting",
-                metadata: ["change": "\(change.words)", "reason": "\(words)"])
+                metadata: ["change": "\(change.words)", "reason": "\(reason)"])
         }
         parts.keepsRegained = { keyspace, reason in
             log.warning(
                 "Could not repair regained ranges; retrying",
                 metadata: ["keyspace.name": "\(keyspace)", "reason": "\(reason)"])
         }
-        parts.commonFormats = { [metadata = place.metadata, gossip = data.gossip] nodes in
+        parts.commonFormats = { [metadata = membership.metadata, gossip = data.gossip] nodes in
             guard let present = metadata.current else { return .first }
-            let standing = UpgradeStatus(present, told: await gossip.endpoints()) { _ in true }
+            let status = UpgradeStatus(present, told: await gossip.endpoints()) { _ in true }
             // A node without gossip state is rejected for being unreachable, not for its release.
-            return standing.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
+            return status.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
         parts.repairTables = { repair.tables() }
         let ring = RingOperations(parts)
@@ -53,16 +53,16 @@ extension NodeStart {
 
     /// Creates the streaming components.
     func makeStreams(
-        _ local: LocalNode, _ place: ClusterMembership, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
+        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine, _ repair: NodeRepair
     ) -> NodeStreams {
-        let metadata: MetadataLog = place.metadata
-        let applied: AppliedEpoch = place.follower.applied
+        let metadata: MetadataLog = membership.metadata
+        let applied: AppliedEpoch = membership.follower.applied
         let datacenter: String = configuration[.dataCenter]
         let truncation: TruncationCoordinator = data.coordination.truncation
         let settings: StreamSettings = configuration.streams
         let truncations: TruncationTimes? = data.coordination.parts.truncations
         let source = StreamSource(
-            engine: engine, host: host, messenger: place.messages.service, settings: settings,
+            engine: engine, host: host, messenger: membership.messages.service, settings: settings,
             appliedEpoch: { applied.epoch },
             isRemote: { metadata.current?.member($0).map { $0.datacenter != datacenter } ?? false },
             truncate: { try await truncation.truncateForSource($0) }, truncations: truncations,
@@ -75,7 +75,7 @@ extension NodeStart {
         source.register()
         truncation.whenEmptied { try await source.truncated($0) }
         let receiver = StreamReceiver(
-            engine: engine, host: host, messenger: place.messages.service, settings: settings,
+            engine: engine, host: host, messenger: membership.messages.service, settings: settings,
             paxosTable: SystemTables.paxos.id, knownEpoch: { metadata.epoch },
             name: { metadata.current?.member($0)?.internode.description ?? "\($0)" }, truncations: truncations,
             watermarks: repair.watermarks, afterFetch: { try await data.changes.inherit($0, from: $1) })
@@ -85,19 +85,19 @@ extension NodeStart {
     }
 
     /// Returns once this node owns its tokens and has their data.
-    func acquireTokens(_ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges)
+    func acquireTokens(_ local: LocalNode, _ membership: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges)
         async throws
     {
         let id = NodeID(local.hostID)
-        guard let known = place.metadata.current else { throw MetadataFailure.notStarted }
+        guard let known = membership.metadata.current else { throw MetadataFailure.notStarted }
         let end: RingChangeOutcome
         switch known.member(id)?.state {
         case nil:
-            let replaced: Member? = try await deadNode(known, place, ring, for: id)
+            let replaced: Member? = try await deadNode(known, membership, ring, for: id)
             let streams: Bool = configuration[.autoBootstrap]
             // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
             if !streams || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
-            let change: UUID = try await join(local, place, ring, known, replacing: replaced)
+            let change: UUID = try await join(local, membership, ring, known, replacing: replaced)
             // A truncation may have finished while the node waited for its turn.
             if !streams { try await changes.inheritTruncations(of: known.schema) }
             end = try await ring.end(of: change)
@@ -108,7 +108,7 @@ extension NodeStart {
         case .left: throw MetadataFailure.left
         case .normal, .leaving, .moving: return
         }
-        guard end == .done, place.metadata.current?.member(id)?.state != .left else {
+        guard end == .done, membership.metadata.current?.member(id)?.state != .left else {
             throw ConfigurationError(
                 "The bootstrap of this node was aborted: empty its data directory before it joins again.")
         }
@@ -116,11 +116,11 @@ extension NodeStart {
     }
 
     private func join(
-        _ local: LocalNode, _ place: ClusterMembership, _ ring: RingOperations, _ known: ClusterMetadata,
+        _ local: LocalNode, _ membership: ClusterMembership, _ ring: RingOperations, _ known: ClusterMetadata,
         replacing replaced: Member?
     ) async throws -> UUID {
         let entry = Member(
-            id: NodeID(local.hostID), internode: place.internode, native: place.native,
+            id: NodeID(local.hostID), internode: membership.internode, native: membership.native,
             datacenter: local.dataCenter, rack: local.rack, tokens: [], state: .joining,
             releaseVersion: ServerVersions.release,
             name: known.formats >= .nodeNames ? configuration[.nodeName] : "")
@@ -170,7 +170,7 @@ actor DecommissionDrain {
     /// The smallest hint backlog seen so far in bytes, and the deadline for further progress.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
-    private var leastBatchCount: Int = .max
+    private var lowestBatchCount: Int = .max
     /// When that minimum was reached, in Unix microseconds. Deliveries from files that existed then count as progress.
     private var sinceMicroseconds: Int64 = 0
 
@@ -196,10 +196,10 @@ actor DecommissionDrain {
     /// Continues the drain, and returns what is still pending; nil if nothing is, or delivery has stalled.
     func drainBeforeLeaving() async -> String? {
         await batches.replay()
-        if !isLeaving { (wait, leastBatchCount, isRefusing) = ((.max, 0), .max, false) }
+        if !isLeaving { (wait, lowestBatchCount, isRefusing) = ((.max, 0), .max, false) }
         isLeaving = true
         await delivery.leave(to: successor)
-        if let obstacle = await remaining() { return obstacle }
+        if let waitReason = await remaining() { return waitReason }
         guard isLeaving, !isRefusing, metadata.current?.change(of: local)?.isAborting == false else { return nil }
         // A later hint would never be delivered. Rejecting from the start would deadlock two leaving nodes.
         isRefusing = true
@@ -216,8 +216,8 @@ actor DecommissionDrain {
         let batchCount: Int? = batches.hasUnreadShards ? nil : batches.batchCount
         if backlog.isEmpty, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
-        if let batchCount, batchCount < leastBatchCount {
-            (leastBatchCount, wait.endNanoseconds) = (batchCount, now &+ DecommissionDrain.stallTimeoutNanoseconds)
+        if let batchCount, batchCount < lowestBatchCount {
+            (lowestBatchCount, wait.endNanoseconds) = (batchCount, now &+ DecommissionDrain.stallTimeoutNanoseconds)
         }
         // The size drops only when a whole file is done, which can take much longer. Clients keep adding new hints.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
@@ -252,7 +252,7 @@ actor DecommissionDrain {
     private var successor: NodeID? {
         let members: [Member] = metadata.current?.members ?? []
         let datacenter: String = members.first { $0.id == local }?.datacenter ?? ""
-        let able: [Member] = members.filter { $0.id != local && $0.state == .normal && liveness.isAlive($0.id) }
-        return (able.first { $0.datacenter == datacenter } ?? able.first)?.id
+        let candidates: [Member] = members.filter { $0.id != local && $0.state == .normal && liveness.isAlive($0.id) }
+        return (candidates.first { $0.datacenter == datacenter } ?? candidates.first)?.id
     }
 }

@@ -19,13 +19,13 @@ extension NodeStart {
 
     /// Opens storage from one metadata version. Across two, a restored table could be neither staged nor published.
     func openTables(
-        _ local: LocalNode, _ place: ClusterMembership, _ repair: NodeRepair
+        _ local: LocalNode, _ membership: ClusterMembership, _ repair: NodeRepair
     ) async throws -> (Schema, StorageEngine, RestoreStaging) {
-        let metadata: ClusterMetadata? = place.metadata.current
+        let metadata: ClusterMetadata? = membership.metadata.current
         let schema: Schema = LiveSchema.withLocalKeyspaces(metadata?.schema ?? Schema())
         let engine: StorageEngine = try await openStorage(schema, repair, metadata)
         let staging: RestoreStaging = try await RestoreStaging(
-            engine, place.metadata, opened: metadata, local: NodeID(local.hostID), host: host,
+            engine, membership.metadata, opened: metadata, local: NodeID(local.hostID), host: host,
             log: logs.logger("backup"))
         return (schema, engine, staging)
     }
@@ -117,7 +117,7 @@ extension NodeStart {
     }
 
     func makeHealer(
-        _ streams: NodeStreams, _ data: DataParts, _ repair: NodeRepair, _ views: NodeViews,
+        _ streams: NodeStreams, _ data: DataServices, _ repair: NodeRepair, _ views: NodeViews,
         _ confidence: LivenessConfidence
     ) -> RangeHealer {
         let (health, condition): (StorageHealth, HealthReporter) = (streams.engine.health, data.condition)
@@ -142,8 +142,8 @@ extension NodeStart {
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 changes: data.changes, gossip: data.gossip,
                 declaredDead: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
-                knowsWhoIsDown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
-                keepers: { [metadata = streams.metadata] keyspace in
+                isLivenessKnown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
+                formerOwners: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
                     return current.members.map { member in
                         let entry: RetainedRanges.Entry = current.retained[keyspace, member.id]

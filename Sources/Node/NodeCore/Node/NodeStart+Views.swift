@@ -7,7 +7,7 @@ import Query
 package import Views
 
 extension NodeStart {
-    func startViews(_ data: DataParts, _ schema: Schema) async throws -> NodeViews {
+    func startViews(_ data: DataServices, _ schema: Schema) async throws -> NodeViews {
         let views: NodeViews = NodeViews(
             data.coordination, outbox: SystemTables.viewUpdates, directory: configuration.dataDirectory + "/metadata",
             log: logs.logger("views"))

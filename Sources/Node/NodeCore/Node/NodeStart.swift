@@ -63,23 +63,23 @@ struct NodeStart {
         let security: (any TransportSecurity)? = try await ports.clients()
         try await lockDataDirectory(folder)
         let local = try await identity(folder)
-        let place = try await joinCluster(local, folder, ports)
+        let membership = try await joinCluster(local, folder, ports)
         let repair = try await NodeRepair.open(
-            directory: folder + "/metadata", host: host, local: NodeID(local.hostID), metadata: place.metadata)
-        let (schema, engine, staging) = try await openTables(local, place, repair)
+            directory: folder + "/metadata", host: host, local: NodeID(local.hostID), metadata: membership.metadata)
+        let (schema, engine, staging) = try await openTables(local, membership, repair)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter, functions: configuration.functionCatalog)
-        let data = try await coordinate(local, place, engine, repair)
+        let data = try await coordinate(local, membership, engine, repair)
         try await startFeeds(data.changes, schema)
         let views: NodeViews = try await startViews(data, schema)
-        let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
-        let ring = makeRing(local, place, data, streams, repair)
+        let streams: NodeStreams = makeStreams(local, membership, data, engine, repair)
+        let ring = makeRing(local, membership, data, streams, repair)
         let authenticator = Authenticator(access, datacenter: local.dataCenter, on: host, logs.logger("access"))
         admin.attach(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)
         let sessions: [any ClientSessions] = transport.sessions
         let watch = ClusterWatch(
-            local: NodeID(local.hostID), time: host.time, tell: NodeStart.eventBroadcaster(sessions, host))
-        let context = try await makeContext(local, place, data, watch, sessions, authenticator, admin)
+            local: NodeID(local.hostID), time: host.time, notifyClients: NodeStart.eventBroadcaster(sessions, host))
+        let context = try await makeContext(local, membership, data, watch, sessions, authenticator, admin)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: data.coordination,
             limits: configuration.execution)
@@ -88,28 +88,28 @@ struct NodeStart {
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
             tellClients: schemaChangeBroadcaster(sessions, admin))
-        let backups: BackupService = try await openBackups(place, data, engine, repair, staging)
-        await place.follower.attach(
+        let backups: BackupService = try await openBackups(membership, data, engine, repair, staging)
+        await membership.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
-                schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds, views: views,
+                schema: live, storage: engine, watch: watch, ring: ring, seeds: membership.seeds, views: views,
                 changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Create the healer before gossip, so that no peer sees this node as up without seeing that it is incomplete.
-        let mender: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
-        await beginGossip(data, place, watch)
-        let clocks = try await watchClocks(local, place, data.condition)
+        let healer: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
+        await beginGossip(data, membership, watch)
+        let clocks = try await watchClocks(local, membership, data.condition)
         let parts = Node.Parts(
-            host: host, configuration: configuration, local: local, messages: place.messages,
-            metadata: place.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
+            host: host, configuration: configuration, local: local, messages: membership.messages,
+            metadata: membership.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
             hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
-            condition: data.condition, ring: ring, streams: streams, healer: mender, views: views,
+            condition: data.condition, ring: ring, streams: streams, healer: healer, views: views,
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
-            clientListener: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
-            audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
+            clientListener: transport.makeListener(at: membership.configuredNative, security: security, statements: statements),
+            audit: AuditSwitch(statements, sessions, at: membership.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
-        return try await serve(parts, place, admin, context, data.changes)
+        return try await serve(parts, membership, admin, context, data.changes)
     }
 
     private func startFeeds(_ changes: NodeChanges, _ schema: Schema) async throws {
@@ -119,7 +119,7 @@ struct NodeStart {
 
     /// Acquires the node's token ranges, and starts accepting clients.
     private func serve(
-        _ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext,
+        _ parts: Node.Parts, _ membership: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext,
         _ changes: NodeChanges
     )
         async throws -> Node
@@ -129,10 +129,10 @@ struct NodeStart {
         try await parts.engine.setAgreedSeconds { clock.replacement.map { $0 / 1_000_000 } }
         try await parts.audit.configure(configuration)
         try await connectAdmin(admin, parts, context)
-        try await acquireRanges(place, parts, changes)
-        try await openClientPort(parts, place)
+        try await acquireRanges(membership, parts, changes)
+        try await openClientPort(parts, membership)
         watchStorage(parts)
-        return begin(parts, place, admin)
+        return begin(parts, membership, admin)
     }
 
     private func announce(_ folder: String) {
@@ -171,37 +171,37 @@ struct NodeStart {
         open.add(.streams) { await parts.streams.stop() }
     }
 
-    private func acquireRanges(_ place: ClusterMembership, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
+    private func acquireRanges(_ membership: ClusterMembership, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
         try await waitUntilStaleRowsAreGone(parts)
         healWhileJoining(parts)
-        try await acquireTokens(parts.local, place, parts.ring, changes)
+        try await acquireTokens(parts.local, membership, parts.ring, changes)
         try await fillGainedRanges(parts)
         try await beginViews(parts)
     }
 
     /// Starts the background tasks that run for the life of the node.
-    private func begin(_ parts: Node.Parts, _ place: ClusterMembership, _ admin: any NodeManagement) -> Node {
-        parts.repair.begin(place.messages.service, parts.gossip.liveness, host, configuration.continuousRepair)
-        let load = NodeLoad(of: parts.engine, place.metadata, through: parts.gossip, on: host)
+    private func begin(_ parts: Node.Parts, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node {
+        parts.repair.begin(membership.messages.service, parts.gossip.liveness, host, configuration.continuousRepair)
+        let load = NodeLoad(of: parts.engine, membership.metadata, through: parts.gossip, on: host)
         open.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
-            metadata: place.metadata, liveness: parts.gossip.liveness, seeds: place.seeds, host: host,
+            metadata: membership.metadata, liveness: parts.gossip.liveness, seeds: membership.seeds, host: host,
             condition: parts.condition, log: logs.logger("cluster"), startAgain: startAgain)
         log.info(
             "Startup complete",
             metadata: ["cluster.name": "\(parts.local.clusterName)", "host.id": "\(parts.local.hostID)"])
-        let settling = LegacyKeyMigration(group: parts.group, host: host, log: log).start()
+        let keyMigration = LegacyKeyMigration(group: parts.group, host: host, log: log).start()
         let upgrades = UpgradeWatch(parts, logs.logger("cluster")).begin()
         let certificates = CertificateWatch(admin.certificates, host, log).begin()
-        let chores: [any BackgroundWork] = [
-            admin.beginMaintenance(on: host), seedWatch.begin(), settling, upgrades, certificates,
+        let backgroundTasks: [any BackgroundWork] = [
+            admin.beginMaintenance(on: host), seedWatch.begin(), keyMigration, upgrades, certificates,
             MetadataLagWatch(
-                lag: parts.coordination.lag, metadata: place.metadata, condition: parts.condition, host: host
+                lag: parts.coordination.lag, metadata: membership.metadata, condition: parts.condition, host: host
             ).begin(),
         ].compactMap(\.self)
         open.add(.backgroundTasks) {
-            for work in chores { work.cancel() }
-            for work in chores { await work.wait() }
+            for work in backgroundTasks { work.cancel() }
+            for work in backgroundTasks { await work.wait() }
         }
         return Node(parts, admin, open)
     }
@@ -246,7 +246,7 @@ struct NodeStart {
         let follower: MetadataFollower
         let internode: SocketAddress
         let listen: SocketAddress
-        let wantedNative: SocketAddress
+        let configuredNative: SocketAddress
         let native: SocketAddress
         let seeds: SeedDirectory
     }
@@ -262,12 +262,12 @@ struct NodeStart {
     private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws
         -> ClusterMembership
     {
-        let wanted = try await NodeAddresses.resolve(
+        let listenAddress = try await NodeAddresses.resolve(
             configuration[.listenAddress], configuration[.storagePort], host)
-        let wantedNative = try await NodeAddresses.resolve(
+        let configuredNative = try await NodeAddresses.resolve(
             configuration[.rpcAddress], configuration[.nativeTransportPort], host)
         let settings = try await ports.secured(configuration.messages)
-        let messages = NodeMessages(settings, local, at: wanted, host, logs.logger("internode"))
+        let messages = NodeMessages(settings, local, at: listenAddress, host, logs.logger("internode"))
         let listen: SocketAddress
         do {
             listen = try await messages.start(local)
@@ -280,7 +280,7 @@ struct NodeStart {
         let internode = try await NodeAddresses.reachable(
             listen, configuration[.broadcastAddress], setting: "broadcast_address", host)
         messages.identify(local, at: internode, clusterID: UUID(high: 0, low: 0))
-        let native = try await self.native(wantedNative)
+        let native = try await self.native(configuredNative)
         var metadataSettings = MetadataLog.Settings()
         metadataSettings.foundingSchema = SystemTables.initialSchema
         metadataSettings.founding = founding
@@ -296,12 +296,12 @@ struct NodeStart {
         messages.listen(metadata)
         await metadata.whenMoved { messages.service.found($0, at: $1) }
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
-        let joinsAtOnce: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
+        let skipsBootstrap: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
         log.info("Looking for the cluster", metadata: ["seeds": "\(configuration[.seeds])"])
         let found = try await metadata.start(
             seeds: { await seeds.resolve() }, timeout: NodeStart.joinTimeout, hasData: hasData,
-            joins: joinsAtOnce)
+            joins: skipsBootstrap)
         if found.member(NodeID(local.hostID)) != nil {
             // A peer that is behind the placement this node knew when it stopped has missed data movements.
             await messages.service.requirePlacement(of: found.placementEpoch)
@@ -315,7 +315,7 @@ struct NodeStart {
             ])
         return ClusterMembership(
             messages: messages, metadata: metadata, follower: follower, internode: internode, listen: listen,
-            wantedNative: wantedNative, native: native, seeds: seeds)
+            configuredNative: configuredNative, native: native, seeds: seeds)
     }
 
     private func native(_ listening: SocketAddress) async throws -> SocketAddress {
@@ -324,7 +324,7 @@ struct NodeStart {
     }
 
     /// The components that exchange data with peers.
-    struct DataParts {
+    struct DataServices {
         let coordination: NodeCoordination
         let gossip: GossipLoop
         let hints: HintStore
@@ -334,8 +334,8 @@ struct NodeStart {
     }
 
     private func coordinate(
-        _ local: LocalNode, _ place: ClusterMembership, _ engine: StorageEngine, _ repair: NodeRepair
-    ) async throws -> DataParts {
+        _ local: LocalNode, _ membership: ClusterMembership, _ engine: StorageEngine, _ repair: NodeRepair
+    ) async throws -> DataServices {
         let id = NodeID(local.hostID)
         let liveness = Liveness(local: id)
         let hintLog: Logger = logs.logger("hints")
@@ -354,24 +354,24 @@ struct NodeStart {
         let truncations: TruncationTimes = try await openTruncations()
         let coordination = NodeCoordination(
             NodeCoordination.Parts(
-                host: host, local: id, liveness: liveness, messages: place.messages.service,
-                clock: place.messages.clock, hints: hints, truncations: truncations, batches: SystemTables.batches,
+                host: host, local: id, liveness: liveness, messages: membership.messages.service,
+                clock: membership.messages.clock, hints: hints, truncations: truncations, batches: SystemTables.batches,
                 missed: repair.missed,
                 repairWatermark: repair.tokenWatermark,
-                stages: [.feed, .views], applied: place.follower.applied, generation: local.generation),
+                stages: [.feed, .views], applied: membership.follower.applied, generation: local.generation),
             engine: engine,
-            topology: place.metadata.current.map { Topology($0, local: id) } ?? Topology(members: [], local: id),
+            topology: membership.metadata.current.map { Topology($0, local: id) } ?? Topology(members: [], local: id),
             paxos: paxos,
             writeTimeout: configuration.execution.timeouts.write,
             counterWriteTimeout: configuration.execution.timeouts.counterWrite, batchLog: configuration.batchLog)
-        repair.register(coordination, engine, place.messages.service, host)
+        repair.register(coordination, engine, membership.messages.service, host)
         let gossip = GossipLoop(
-            local: id, generation: local.generation, host: host, messenger: place.messages.service,
+            local: id, generation: local.generation, host: host, messenger: membership.messages.service,
             liveness: liveness, settings: configuration.gossip)
         let delivery = HintDelivery(
-            store: hints, host: host, messenger: place.messages.service, liveness: liveness,
-            metadata: place.metadata, coordination: coordination, missed: repair.missed)
-        return DataParts(
+            store: hints, host: host, messenger: membership.messages.service, liveness: liveness,
+            metadata: membership.metadata, coordination: coordination, missed: repair.missed)
+        return DataServices(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
             condition: HealthReporter(gossip, log),
             changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
@@ -379,32 +379,32 @@ struct NodeStart {
 
     /// Measures this node's clock skew against its peers before clients connect.
     private func watchClocks(
-        _ local: LocalNode, _ place: ClusterMembership, _ condition: HealthReporter
+        _ local: LocalNode, _ membership: ClusterMembership, _ condition: HealthReporter
     ) async throws -> ClockSkewMonitor {
-        let metadata: MetadataLog = place.metadata
+        let metadata: MetadataLog = membership.metadata
         let log: Logger = logs.logger("cluster")
         let watch = ClockSkewMonitor(
-            clock: place.messages.clock.data, local: NodeID(local.hostID), host: host,
-            messenger: place.messages.service, directory: configuration.dataDirectory + "/metadata",
+            clock: membership.messages.clock.data, local: NodeID(local.hostID), host: host,
+            messenger: membership.messages.service, directory: configuration.dataDirectory + "/metadata",
             members: { metadata.current?.members.filter { $0.state != .left }.map(\.id) ?? [] },
-            changed: { standing in
-                condition.note(.time, standing.fault)
-                NodeStart.logClockSkew(standing, log)
+            changed: { skew in
+                condition.note(.time, skew.fault)
+                NodeStart.logClockSkew(skew, log)
             })
         open.add(.clocks) { await watch.stop() }
         try await watch.start()
         return watch
     }
 
-    private static func logClockSkew(_ standing: ClockSkew, _ log: Logger) {
-        for other in standing.skewedPeers {
+    private static func logClockSkew(_ skew: ClockSkew, _ log: Logger) {
+        for other in skew.skewedPeers {
             log.warning(
                 "Clock skew between two nodes; synchronize the clocks, for example with NTP",
                 metadata: [
                     "host.id": "\(other.node)", "its.clock": "\(ClockSkew.describeOffset(other.aheadMicroseconds))",
                 ])
         }
-        if standing.skewedPeers.isEmpty { log.notice("Node clocks are synchronized again") }
+        if skew.skewedPeers.isEmpty { log.notice("Node clocks are synchronized again") }
     }
 
     // MARK: Clients
@@ -426,16 +426,16 @@ struct NodeStart {
         _ sessions: [any ClientSessions], _ admin: any NodeManagement
     ) -> @Sendable (SchemaChange) -> Void {
         let log: Logger = logs.logger("schema")
-        let tell: @Sendable (Event) -> Void = NodeStart.eventBroadcaster(sessions, host)
+        let notifyClients: @Sendable (Event) -> Void = NodeStart.eventBroadcaster(sessions, host)
         return { change in
             log.info("The schema changed", metadata: change.metadata)
             admin.schemaChanged(change)
-            tell(.schema(change))
+            notifyClients(.schema(change))
         }
     }
 
     /// Opens the client port and gossips readiness. Closes the port again once the node has left the ring.
-    private func openClientPort(_ parts: Node.Parts, _ place: ClusterMembership) async throws {
+    private func openClientPort(_ parts: Node.Parts, _ membership: ClusterMembership) async throws {
         do {
             try await parts.group.run(on: 0) { executor in try await executor.restoreStatements() }
         } catch {
@@ -452,7 +452,7 @@ struct NodeStart {
         }
         try await parts.clientListener.open()
         log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.clientListener.address)"])
-        try await place.metadata.setNativeAddress(at: try await native(parts.clientListener.address))
+        try await membership.metadata.setNativeAddress(at: try await native(parts.clientListener.address))
         // An operator may have closed the port meanwhile.
         if await parts.clientListener.isOpen { parts.gossip.publish(.nativeReady, "true") }
     }

@@ -27,9 +27,9 @@ package final class RangeHealer: Sendable {
         /// The nodes that an operator has declared dead.
         let declaredDead: @Sendable () -> Set<NodeID>
         /// Whether unresponsive nodes can be treated as down (see `LivenessConfidence`).
-        let knowsWhoIsDown: @Sendable () -> Bool
+        let isLivenessKnown: @Sendable () -> Bool
         /// The nodes that retain unstreamed ranges of a keyspace.
-        let keepers: @Sendable (_ keyspace: String) -> [HealingPlan.Holder]
+        let formerOwners: @Sendable (_ keyspace: String) -> [HealingPlan.Holder]
         /// Whether the metadata still lists ranges that this node has missed (`MissedRangeMarker`).
         let hasMissedRanges: @Sendable () -> Bool
         let name: @Sendable (NodeID) -> String
@@ -80,7 +80,7 @@ package final class RangeHealer: Sendable {
 
     private struct State {
         /// The healing tasks, by file path.
-        var works: [String: any BackgroundWork] = [:]
+        var tasks: [String: any BackgroundWork] = [:]
         /// The sites with an attempt in progress.
         var busy: Set<Site> = []
         /// Why the last attempt failed.
@@ -106,16 +106,16 @@ package final class RangeHealer: Sendable {
     /// Starts healing a file in the background, unless that is already in progress.
     package func begin(_ file: QuarantinedSSTable) {
         state.withLock { state in
-            guard state.works[file.path] == nil else { return }
-            state.works[file.path] = parts.host.background.run("fix a file", on: parts.host.loops[0]) { [self] in
+            guard state.tasks[file.path] == nil else { return }
+            state.tasks[file.path] = parts.host.background.run("fix a file", on: parts.host.loops[0]) { [self] in
                 await healWithRetries(file)
-                self.state.withLock { $0.works[file.path] = nil }
+                self.state.withLock { $0.tasks[file.path] = nil }
             }
         }
     }
 
     package func stop() async {
-        let running: [any BackgroundWork] = state.withLock { $0.works.sorted { $0.key < $1.key }.map(\.value) }
+        let running: [any BackgroundWork] = state.withLock { $0.tasks.sorted { $0.key < $1.key }.map(\.value) }
         for work in running { work.cancel() }
         // Streams run in tasks of the shards, which that cancellation does not reach.
         state.withLock { $0.isStopped = true }
@@ -146,7 +146,7 @@ package final class RangeHealer: Sendable {
 
     private func healWithRetries(_ file: QuarantinedSSTable) async {
         var pauseCount = 1
-        var told: String?
+        var loggedReason: String?
         while !Task.isCancelled {
             let before: [NodeID: String] = await clusterSnapshot()
             do {
@@ -154,13 +154,13 @@ package final class RangeHealer: Sendable {
                 return
             } catch {
                 let reason: String = message(error)
-                if reason != told, !Task.isCancelled {
+                if reason != loggedReason, !Task.isCancelled {
                     let isFinal: Bool = error as? HealingPlan.Obstacle == .onlyReplica
                     parts.log.log(
                         level: isFinal ? .error : .warning, "Lost data cannot be restored from other replicas yet",
                         metadata: RangeHealer.metadata(file).merging(["reason": "\(reason)"]) { $1 })
                 }
-                told = reason
+                loggedReason = reason
             }
             for _ in 0..<pauseCount {
                 do { try await parts.host.time.sleep(for: RangeHealer.retryInterval) } catch { return }
@@ -171,14 +171,14 @@ package final class RangeHealer: Sendable {
     }
 
     /// Returns a snapshot for detecting cluster changes: the live nodes with their gossiped data condition, and the
-    /// nodes declared dead. This node's entry also has the placement epoch and `knowsWhoIsDown`.
+    /// nodes declared dead. This node's entry also has the placement epoch and `isLivenessKnown`.
     private func clusterSnapshot() async -> [NodeID: String] {
         var found: [NodeID: String] = [:]
         for node in parts.declaredDead() { found[node] = "given up" }
         for endpoint in await parts.gossip.endpoints() where parts.gossip.liveness.isAlive(endpoint.id) {
             found[endpoint.id] = endpoint[.condition].flatMap { NodeHealth($0)[.data] } ?? ""
         }
-        found[parts.local, default: ""] += "\(parts.repair.topology()?.epoch ?? 0) \(parts.knowsWhoIsDown())"
+        found[parts.local, default: ""] += "\(parts.repair.topology()?.epoch ?? 0) \(parts.isLivenessKnown())"
         return found
     }
 
@@ -193,12 +193,12 @@ package final class RangeHealer: Sendable {
         while !state.withLock({ $0.busy.insert(site).inserted }) { try await parts.host.time.sleep(for: .seconds(1)) }
         defer { state.withLock { _ = $0.busy.remove(site) } }
         do {
-            let fate: LossOutcome = isSetAside(file) ? try await heal(file, mode) : .healed
+            let lossOutcome: LossOutcome = isSetAside(file) ? try await heal(file, mode) : .healed
             state.withLock { state in
                 state.waits[site] = nil
                 state.tainted.remove(site)
             }
-            return fate
+            return lossOutcome
         } catch {
             let reason: String = message(error)
             state.withLock { $0.waits[site] = reason }
@@ -306,22 +306,22 @@ package final class RangeHealer: Sendable {
             attempt.obstacle = error
             return nil
         }
-        let wanted: [(node: NodeID, tokens: TokenRanges)] = plan.sources.map { node, all in
+        let requests: [(node: NodeID, tokens: TokenRanges)] = plan.sources.map { node, all in
             if sources == .allReplicas { return (node, all) }
             return (node, TokenRanges(HealingPlan.complete(all, attempt.answers[node]?.lacking)))
         }
         var streams: Streams = Streams()
-        let takesAll: Bool = attempt.mode == .acceptingLoss || sources == .completeReplicas
-        guard await stream(wanted, of: file, takesIncomplete: takesAll, into: &streams) else { return nil }
+        let acceptsIncomplete: Bool = attempt.mode == .acceptingLoss || sources == .completeReplicas
+        guard await stream(requests, of: file, acceptsIncomplete: acceptsIncomplete, into: &streams) else { return nil }
         var destroyed: TokenRanges = await destroyedTokens(of: file.table, streams.fetched)
         // An incomplete replica may send deleted rows, and only an attempt that succeeds removes them again.
         let expected: HealingPlan.Obstacle? = obstacle(
             plan, streams.fetched.mapValues(\.lacking), file.table, destroyed)
-        if !takesAll, expected == nil || attempt.mode == .scrub && expected == .onlyReplica {
-            let skipped: [(node: NodeID, tokens: TokenRanges)] = wanted.filter {
+        if !acceptsIncomplete, expected == nil || attempt.mode == .scrub && expected == .onlyReplica {
+            let skipped: [(node: NodeID, tokens: TokenRanges)] = requests.filter {
                 streams.fetched[$0.node]?.lacking.isEmpty == false
             }
-            guard await stream(skipped, of: file, takesIncomplete: true, into: &streams) else { return nil }
+            guard await stream(skipped, of: file, acceptsIncomplete: true, into: &streams) else { return nil }
             destroyed = await destroyedTokens(of: file.table, streams.fetched)
         }
         for (node, earlier) in attempt.answers {
@@ -341,7 +341,7 @@ package final class RangeHealer: Sendable {
             attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table, destroyed).map { failure ?? $0 }
         } else if let failure {
             attempt.obstacle = failure
-        } else if wanted.contains(where: { fetched[$0.node] == nil && !$0.tokens.isEmpty }) {
+        } else if requests.contains(where: { fetched[$0.node] == nil && !$0.tokens.isEmpty }) {
             attempt.obstacle = Interruption(description: "a replica went down while the data was being fetched")
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
@@ -354,23 +354,23 @@ package final class RangeHealer: Sendable {
 
     /// Streams from the live sources. Returns false if cancelled.
     ///
-    /// - Parameter takesIncomplete: whether an incomplete source sends its rows, or only reports what it lacks.
+    /// - Parameter acceptsIncomplete: whether an incomplete source sends its rows, or only reports what it lacks.
     private func stream(
-        _ wanted: [(node: NodeID, tokens: TokenRanges)], of file: QuarantinedSSTable, takesIncomplete: Bool,
+        _ requests: [(node: NodeID, tokens: TokenRanges)], of file: QuarantinedSSTable, acceptsIncomplete: Bool,
         into streams: inout Streams
     ) async -> Bool {
         let taint: IncompleteSourceHook = { [self] in
             state.withLock { _ = $0.tainted.insert(Site(file)) }
             try await parts.engine.noteIncompleteSource(for: file)
         }
-        for (node, tokens) in wanted where !tokens.isEmpty {
+        for (node, tokens) in requests where !tokens.isEmpty {
             streams.fetched[node] = nil
             guard parts.gossip.liveness.isAlive(node) else { continue }
             if state.withLock({ $0.isStopped }) { return false }
             do {
                 streams.fetched[node] = try await parts.receiver.salvage(
                     file.table, tokens, from: node, title: RangeHealer.streamTitle,
-                    willTakeIncomplete: takesIncomplete ? taint : nil)
+                    willTakeIncomplete: acceptsIncomplete ? taint : nil)
             } catch {
                 if Task.isCancelled || error as? StreamFailure == .cancelled { return false }
                 streams.failure = streams.failure ?? error
@@ -403,11 +403,11 @@ package final class RangeHealer: Sendable {
             if let seconds = file.gainedSeconds { gained.raise(file.tokens, to: seconds) }
         }
         let own: [RepairTable] = tables.filter { $0.id == id && !SystemKeyspaceNames.isSystem($0.keyspace) }
-        let keepers: [HealingPlan.Holder] = own.flatMap { parts.keepers($0.keyspace) }
-        let isSure: Bool = parts.knowsWhoIsDown()
+        let formerOwners: [HealingPlan.Holder] = own.flatMap { parts.formerOwners($0.keyspace) }
+        let isLivenessKnown: Bool = parts.isLivenessKnown()
         return HealingPlan(
-            lost, placements, local: parts.local, givenUp: parts.declaredDead(), keepers: keepers, gained: gained,
-            in: topology, isAlive: { !isSure || parts.gossip.liveness.isAlive($0) })
+            lost, placements, local: parts.local, declaredDead: parts.declaredDead(), formerOwners: formerOwners, gained: gained,
+            in: topology, isAlive: { !isLivenessKnown || parts.gossip.liveness.isAlive($0) })
     }
 
     /// Returns the tokens that this node or a source lacks, except those known to be merely gained without streaming.

@@ -89,8 +89,8 @@ package final class RepairHistory: Sendable {
             ended.repaired.filter { range, tables in
                 report.state == .completed || hasSameReplicas && ended.requested[range]?.isSubset(of: tables) == true
             }.keys)
-        let finishedAt: Int64 = report.startedAtMicroseconds + report.durationMilliseconds * 1_000
-        let common: [TermValue] = [RepairHistory.time(finishedAt), RepairHistory.texts(repaired)]
+        let finishedAtMicroseconds: Int64 = report.startedAtMicroseconds + report.durationMilliseconds * 1_000
+        let common: [TermValue] = [RepairHistory.time(finishedAtMicroseconds), RepairHistory.texts(repaired)]
         let id: TermValue = .bytes(report.id.bytes)
         if report.state == .completed {
             await write(RepairHistory.success, common + [id])

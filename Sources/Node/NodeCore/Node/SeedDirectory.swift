@@ -20,7 +20,7 @@ final class SeedDirectory: Sendable {
     /// - Throws: `ConfigurationError` if an entry is invalid.
     init(_ configuration: NodeConfiguration, _ host: Host, _ log: Logger) throws {
         self.entries = try NodeAddresses.seeds(
-            configuration[.seeds], standardPort: configuration[.storagePort])
+            configuration[.seeds], defaultPort: configuration[.storagePort])
         self.host = host
         self.log = log
     }
@@ -44,11 +44,11 @@ final class SeedDirectory: Sendable {
                 found.unresolvedNames.append(name)
             }
         }
-        let isNews: Bool = state.withLock { state in
+        let hasChanged: Bool = state.withLock { state in
             defer { (state.latest, state.unknownNames) = (found, found.unresolvedNames) }
             return state.unknownNames != found.unresolvedNames
         }
-        if isNews, !found.unresolvedNames.isEmpty {
+        if hasChanged, !found.unresolvedNames.isEmpty {
             log.warning(
                 "Cannot resolve some seeds; using the others and retrying these",
                 metadata: ["seeds": "\(found.unresolvedNames.joined(separator: ", "))"])

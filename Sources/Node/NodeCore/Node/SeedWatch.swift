@@ -37,7 +37,7 @@ struct SeedWatch: Sendable {
             guard let present = metadata.current else { continue }
             let canDecide: Bool = present.voters.count { liveness.isAlive($0) } >= present.majority
             noteMajority(canDecide, present)
-            let isLost: Bool = !canDecide || !seesMost(of: present)
+            let isLost: Bool = !canDecide || !seesMajority(of: present)
             guard present.isUnused || isLost || !haveAllAnswered else {
                 pause = SeedWatch.pollInterval
                 continue
@@ -86,7 +86,7 @@ struct SeedWatch: Sendable {
                 + silent.joined(separator: ", "))
     }
 
-    private func seesMost(of present: ClusterMetadata) -> Bool {
+    private func seesMajority(of present: ClusterMetadata) -> Bool {
         let members: [NodeID] = present.members.filter { $0.state != .left }.map(\.id)
         return members.count { liveness.isAlive($0) } * 2 > members.count
     }

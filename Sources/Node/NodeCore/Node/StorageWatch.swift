@@ -120,10 +120,10 @@ final class StorageWatch: Sendable {
                 .error, "Background verification cannot read SSTables; retrying every minute",
                 key: "patrol \(shard)",
                 ["shard": "\(shard)", "reason": "\(StorageFailure.message(error))"])
-        case .restoredFromCopy(let damage):
+        case .restoredFromCopy(let corruption):
             log.warning(
                 "Restored a corrupt file from its redundant copy",
-                metadata: ["reason": "\(StorageFailure.message(damage))"])
+                metadata: ["reason": "\(StorageFailure.message(corruption))"])
         case .sstableRewritten(let file):
             log.notice(
                 "Repaired a corrupt SSTable without data loss",
@@ -178,13 +178,13 @@ final class StorageWatch: Sendable {
         act?(file)
     }
 
-    private func warn(_ words: Logger.Message, _ kind: String, _ table: String, _ error: StorageError) {
+    private func warn(_ message: Logger.Message, _ kind: String, _ table: String, _ error: StorageError) {
         logLimited(
-            .error, words, key: "\(kind) \(table)",
+            .error, message, key: "\(kind) \(table)",
             ["table.name": "\(table)", "reason": "\(StorageFailure.message(error))"])
     }
 
-    private func logLimited(_ level: Logger.Level, _ words: Logger.Message, key: String, _ metadata: Logger.Metadata) {
+    private func logLimited(_ level: Logger.Level, _ message: Logger.Message, key: String, _ metadata: Logger.Metadata) {
         let suppressed: Int? = state.withLock { state in
             if state.limiters.count > StorageWatch.limiterCountLimit { state.limiters = [:] }
             return state.limiters[key, default: LogLimiter(intervalNanoseconds: StorageWatch.intervalNanoseconds)]
@@ -193,7 +193,7 @@ final class StorageWatch: Sendable {
         guard let suppressed else { return }
         var metadata: Logger.Metadata = metadata
         if suppressed > 0 { metadata["suppressed.count"] = "\(suppressed)" }
-        log.log(level: level, words, metadata: metadata)
+        log.log(level: level, message, metadata: metadata)
     }
 }
 

@@ -30,8 +30,8 @@ struct UpgradeWatch {
                 try await parts.host.time.sleep(for: UpgradeWatch.period)
             } catch { return }
             guard let present = parts.metadata.current, present.formats < parts.configuration.formats else { continue }
-            let standing: UpgradeStatus = await parts.upgradeStatus(present)
-            guard let next = standing.next, let due = standing.dueSeconds(after: parts.upgradeDelay) else {
+            let status: UpgradeStatus = await parts.upgradeStatus(present)
+            guard let next = status.next, let due = status.dueSeconds(after: parts.upgradeDelay) else {
                 seen = nil
                 continue
             }
@@ -41,8 +41,8 @@ struct UpgradeWatch {
                 announce(next, due)
             }
             let waited: Duration = .nanoseconds(Int64(clamping: now &- (seen?.at ?? now)))
-            if waited >= parts.upgradeDelay, standing.proposer == NodeID(parts.local.hostID) {
-                await upgradeFormats(standing)
+            if waited >= parts.upgradeDelay, status.proposer == NodeID(parts.local.hostID) {
+                await upgradeFormats(status)
             }
         }
     }
@@ -53,9 +53,9 @@ struct UpgradeWatch {
             metadata: ["formats": "\(next)", "at": "\(TimestampText.text(due * 1_000))"])
     }
 
-    private func upgradeFormats(_ standing: UpgradeStatus) async {
+    private func upgradeFormats(_ status: UpgradeStatus) async {
         do {
-            _ = try await parts.metadata.change(timeout: UpgradeWatch.changeTimeout) { standing.upgrading(from: $0) }
+            _ = try await parts.metadata.change(timeout: UpgradeWatch.changeTimeout) { status.upgrading(from: $0) }
         } catch {
             // There may be no majority. The next iteration retries.
         }

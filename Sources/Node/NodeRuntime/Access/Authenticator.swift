@@ -24,7 +24,7 @@ package final class Authenticator: Sendable {
 
     /// The result of a password check.
     private enum Check {
-        case right, wrong
+        case correct, incorrect
         /// Too many other checks are in progress.
         case refused
     }
@@ -67,7 +67,7 @@ package final class Authenticator: Sendable {
         // Read the role again: it may have changed while the check was queued.
         let role: Role? = rules.roles[name]
         let refusal: CQLError?
-        if check == .right, let role, role.passwordHash == hash {
+        if check == .correct, let role, role.passwordHash == hash {
             refusal = self.refusal(of: role, from: address)
         } else {
             refusal = .badCredentials(message: "Provided username \(name) and/or password are incorrect")
@@ -87,11 +87,11 @@ package final class Authenticator: Sendable {
     /// - Parameter known: the role's password hash; nil if the role does not exist or has no password.
     private func check(_ password: [UInt8], _ name: String, _ known: String?, _ address: SocketAddress) async -> Check {
         guard password.count <= Authenticator.maximumByteCount, name.utf8.count <= Authenticator.maximumByteCount else {
-            return .wrong
+            return .incorrect
         }
         let hash: String = known ?? Authenticator.dummyHash
         let key: CredentialCache.Key = memory.withLock { $0.key(name, password, hash) }
-        if memory.withLock({ $0.contains(key, host.time.monotonicNanoseconds) }) { return .right }
+        if memory.withLock({ $0.contains(key, host.time.monotonicNanoseconds) }) { return .correct }
         let others: Check? = await withUnsafeContinuation { continuation in
             let isFirst: Bool = checks.withLock { checks in
                 guard checks[key] != nil else {
@@ -106,10 +106,10 @@ package final class Authenticator: Sendable {
         if let others { return others }
         var found = Check.refused
         if attempts.withLock({ $0.begin(address.host) }) {
-            found = await matches(password, hash) && known != nil ? .right : .wrong
+            found = await matches(password, hash) && known != nil ? .correct : .incorrect
             attempts.withLock { $0.leave(address.host) }
         }
-        if found == .right {
+        if found == .correct {
             let end: UInt64 = host.time.monotonicNanoseconds &+ options.validity.clampedNanoseconds
             memory.withLock { $0.keep(key, until: end) }
         }

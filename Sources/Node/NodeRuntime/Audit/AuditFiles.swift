@@ -20,7 +20,7 @@ final class AuditFiles: @unchecked Sendable {
     private let cycle: AuditCycle
     private let byteLimit: Int
     /// The size limit of one file: a fraction of the total, so that deleting a file never removes most of the log.
-    private let oneFileByteLimit: Int
+    private let rollByteLimit: Int
     private var current: Current?
     /// The closed files, oldest first; nil until the directory has been listed.
     private var past: [(name: String, byteCount: Int)]?
@@ -34,7 +34,7 @@ final class AuditFiles: @unchecked Sendable {
         self.directory = options.directory
         self.cycle = options.cycle
         self.byteLimit = options.fileByteLimit
-        self.oneFileByteLimit = min(AuditFiles.largestFileByteCount, options.fileByteLimit / 8)
+        self.rollByteLimit = min(AuditFiles.largestFileByteCount, options.fileByteLimit / 8)
     }
 
     /// Creates the directory and lists the existing files.
@@ -52,7 +52,7 @@ final class AuditFiles: @unchecked Sendable {
     func append(_ lines: [UInt8], at microseconds: Int64) async throws(DiskError) {
         let start: Int64 = cycle.start(of: microseconds)
         if let current {
-            let isFull: Bool = current.byteCount > 0 && current.byteCount + lines.count > oneFileByteLimit
+            let isFull: Bool = current.byteCount > 0 && current.byteCount + lines.count > rollByteLimit
             if current.start != start || isFull { await close() }
         }
         if current == nil { try await begin(start) }

@@ -46,12 +46,12 @@ final class AuditQueue: Sendable {
         while !admits(line, upTo: byteLimit) {
             guard blocksWhenFull else { return drop(1) }
             await withUnsafeContinuation { continuation in
-                let mayGoOn: Bool = state.withLock { state in
+                let mayProceed: Bool = state.withLock { state in
                     if state.byteCount < byteLimit || state.isEnding { return true }
                     state.waiting.append(continuation)
                     return false
                 }
-                if mayGoOn { continuation.resume() }
+                if mayProceed { continuation.resume() }
             }
         }
     }
@@ -62,7 +62,7 @@ final class AuditQueue: Sendable {
     }
 
     private func admits(_ line: [UInt8], upTo limit: Int) -> Bool {
-        let (isTaken, begins): (Bool, Bool) = state.withLock { state in
+        let (isAccepted, begins): (Bool, Bool) = state.withLock { state in
             guard state.byteCount < limit || state.isEnding else { return (false, false) }
             state.lines.append(line)
             state.byteCount += line.count
@@ -70,7 +70,7 @@ final class AuditQueue: Sendable {
             return (true, !state.isWriting)
         }
         if begins { host.background.run("audit log", on: host.loops[0]) { [self] in await write() } }
-        return isTaken
+        return isAccepted
     }
 
     private func drop(_ count: Int) {

@@ -104,14 +104,14 @@ package final class NodeRepair: Sendable {
                     tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
                 }
             }
-            let isAsBefore: Bool =
+            let isUnchanged: Bool =
                 known?.placementEpoch == current.placementEpoch && known?.retained == current.retained
-            watermarks.setProvisional(unstreamed, mayHaveReturned: !isAsBefore)
-            let made: EpochState = EpochState(
+            watermarks.setProvisional(unstreamed, mayHaveReturned: !isUnchanged)
+            let result: EpochState = EpochState(
                 epoch: current.epoch, placementEpoch: current.placementEpoch, retained: current.retained,
                 topology: topology, tables: tables, ranges: ranges, scopes: scopes)
-            known = made
-            return made
+            known = result
+            return result
         }
     }
 
@@ -132,10 +132,10 @@ package final class NodeRepair: Sendable {
         var purge = TombstonePurge(
             table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds), isReplicated: isReplicated)
         purge.grace.floorMicroseconds = table.options.graceFloorMicroseconds
-        var made: RepairTable = RepairTable(
+        var result: RepairTable = RepairTable(
             id: table.id, keyspace: table.keyspace, name: table.name, replication: replication, purge: purge)
-        made.isSystem = SystemKeyspaceNames.isSystem(table.keyspace)
-        return made
+        result.isSystem = SystemKeyspaceNames.isSystem(table.keyspace)
+        return result
     }
 
     /// Records the current placement. Called for each placement before the node applies it: a replica that was never

@@ -9,11 +9,11 @@ struct TLSMismatchDetector {
     static let gracePeriodNanoseconds: UInt64 = 5_000_000_000
 
     /// When each peer's current run of handshake disconnects started.
-    private var beginnings: [NodeID: UInt64] = [:]
+    private var firstHangUpNanoseconds: [NodeID: UInt64] = [:]
 
     /// Resets a peer after a successful connection, or a failure outside the handshake.
     mutating func forget(_ node: NodeID) {
-        beginnings[node] = nil
+        firstHangUpNanoseconds[node] = nil
     }
 
     /// Returns whether a failure to connect to `node` is a security problem that will not resolve on retry.
@@ -23,10 +23,10 @@ struct TLSMismatchDetector {
             if case .insecure = error { return true }
             return false
         }
-        guard let beginning = beginnings[node] else {
-            beginnings[node] = now
+        guard let startNanoseconds = firstHangUpNanoseconds[node] else {
+            firstHangUpNanoseconds[node] = now
             return false
         }
-        return now >= beginning + Self.gracePeriodNanoseconds
+        return now >= startNanoseconds + Self.gracePeriodNanoseconds
     }
 }

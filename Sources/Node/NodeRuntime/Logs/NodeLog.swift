@@ -77,7 +77,7 @@ package struct LogLevels: Sendable, Equatable {
     }
 
     /// - Parameters:
-    ///   - usual: the setting `log_level`.
+    ///   - defaultLevel: the setting `log_level`.
     ///   - overrides: the setting `log_level_overrides`, as comma-separated `component=level` pairs.
     /// - Throws: an error that names the invalid entry.
     package init(usual: String, overrides: String) throws(ConfigurationError) {

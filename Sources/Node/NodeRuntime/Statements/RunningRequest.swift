@@ -76,10 +76,10 @@ package struct RequestInProgress: Sendable, Hashable {
     package let text: String
 
     init(_ request: RunningRequest, now: UInt64) {
-        let began: UInt64 = request.beganNanoseconds ?? now
+        let startNanoseconds: UInt64 = request.beganNanoseconds ?? now
         number = request.number
-        queuedMicroseconds = Int(clamping: (began &- request.arrivedNanoseconds) / 1_000)
-        runningMicroseconds = Int(clamping: (now &- began) / 1_000)
+        queuedMicroseconds = Int(clamping: (startNanoseconds &- request.arrivedNanoseconds) / 1_000)
+        runningMicroseconds = Int(clamping: (now &- startNanoseconds) / 1_000)
         text = request.displayText
     }
 }

@@ -56,10 +56,10 @@ package final class SlowRequests: Sendable {
 
         /// Counts another execution. Returns the longest duration so far, or 0 for a new statement.
         mutating func count(_ key: Key, _ ended: Int64) -> UInt64 {
-            guard let place = requests.index(forKey: key) else { return 0 }
-            requests.values[place].count += 1
-            requests.values[place].endedMilliseconds = ended
-            return requests.values[place].durationNanoseconds
+            guard let index = requests.index(forKey: key) else { return 0 }
+            requests.values[index].count += 1
+            requests.values[index].endedMilliseconds = ended
+            return requests.values[index].durationNanoseconds
         }
 
         mutating func keep(_ request: SlowRequest, _ key: Key) {
@@ -103,7 +103,7 @@ package final class SlowRequests: Sendable {
         let now: UInt64 = time.monotonicNanoseconds
         let ended: Int64 = time.wallMicroseconds / 1_000
         let key = Key(statement: statement, table: table)
-        let told: (request: SlowRequest, log: Logger, suppressed: Int)? = state.withLock { state in
+        let logEntry: (request: SlowRequest, log: Logger, suppressed: Int)? = state.withLock { state in
             let longest: UInt64 = state.count(key, ended)
             let suppressed: Int? = state.limiter.admits(now)
             // Under overload every request is slow, so this must be cheap. The breakdown is recomputed only for a
@@ -118,7 +118,7 @@ package final class SlowRequests: Sendable {
             guard let log = state.log, let suppressed else { return nil }
             return (request, log, suppressed)
         }
-        guard let (request, log, suppressed) = told else { return }
+        guard let (request, log, suppressed) = logEntry else { return }
         log.info(
             "A request was slow",
             metadata: [

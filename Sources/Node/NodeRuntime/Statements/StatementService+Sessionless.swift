@@ -40,13 +40,13 @@ extension StatementService {
         }
         let client: SessionlessClient = SessionlessClient(
             self, address: address, login: try await logIn(credentials, from: address))
-        let isDrawn: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
+        let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         var result: QueryResult = .void
         let failure: CQLError? = await run(arrived(.statement, from: address), for: client) { run in
             guard closings == closingCount else {
                 throw CQLError.overloaded(message: "The node has stopped accepting clients")
             }
-            run.beginTrace(isStored: isDrawn)
+            run.beginTrace(isStored: isSampled)
             result = try await run.query(text, options) { statement in
                 if statement.markerNames.isEmpty { return [] }
                 throw CQLError.invalid(message: "Invalid amount of bind variables")

@@ -94,8 +94,8 @@ package final class StatementService: @unchecked Sendable {
 
     private func login(of role: String) -> Login? {
         if let known = logins[role] { return known }
-        guard let actor = authenticator.principal(role) else { return nil }
-        let login: Login = Login(actor)
+        guard let principal = authenticator.principal(role) else { return nil }
+        let login: Login = Login(principal)
         logins[role] = login
         return login
     }

@@ -38,9 +38,9 @@ package final class TraceExporter: Sendable {
     package init(_ endpoint: TraceEndpoint, hostID: UUID, on host: Host, _ log: Logger) async throws {
         var security: (any TransportSecurity)?
         if endpoint.isEncrypted {
-            var wanted = ClientSecurity()
-            wanted.hostName = endpoint.host
-            security = try await host.network.prepare(wanted)
+            var clientSecurity = ClientSecurity()
+            clientSecurity.hostName = endpoint.host
+            security = try await host.network.prepare(clientSecurity)
         }
         self.endpoint = endpoint
         self.collector = AdminClient(endpoint.host, port: endpoint.port, security: security, host: host)
@@ -49,10 +49,10 @@ package final class TraceExporter: Sendable {
         self.log = log
     }
 
-    package func enqueue(_ story: CompletedTrace) {
+    package func enqueue(_ trace: CompletedTrace) {
         let mustBegin: Bool = state.withLock { state in
             if state.waiting.count < TraceExporter.queueLimit {
-                state.waiting.append(story)
+                state.waiting.append(trace)
             } else {
                 state.lostCount += 1
             }
@@ -66,13 +66,13 @@ package final class TraceExporter: Sendable {
     private func send() async {
         while true {
             do { try await host.time.sleep(for: TraceExporter.interval) } catch { return }
-            let (stories, lostCount): ([CompletedTrace], Int) = state.withLock { state in
+            let (traces, lostCount): ([CompletedTrace], Int) = state.withLock { state in
                 defer { (state.waiting, state.lostCount) = ([], 0) }
                 if state.waiting.isEmpty { state.isSending = false }
                 return (state.waiting, state.lostCount)
             }
-            if stories.isEmpty { return }
-            let body: [UInt8] = Array(spans.message(of: stories).compactText.utf8)
+            if traces.isEmpty { return }
+            let body: [UInt8] = Array(spans.message(of: traces).compactText.utf8)
             var reason: String?
             do throws(AdminClientError) {
                 let answer: HTTPResponse = try await deliver(body)
@@ -80,7 +80,7 @@ package final class TraceExporter: Sendable {
             } catch {
                 reason = TraceExporter.message(error)
             }
-            if let reason { logLoss(reason, stories.count + lostCount) }
+            if let reason { logLoss(reason, traces.count + lostCount) }
             if reason == nil, lostCount > 0 { logLoss("the export queue is full", lostCount) }
         }
     }

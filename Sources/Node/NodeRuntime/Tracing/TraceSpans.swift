@@ -13,44 +13,44 @@ struct TraceSpans: Sendable {
     let entropy: any Entropy
 
     /// Builds an ExportTraceServiceRequest (opentelemetry-proto).
-    func message(of stories: [CompletedTrace]) -> JSONValue {
+    func message(of traces: [CompletedTrace]) -> JSONValue {
         let resource: JSONValue = .record([
             "attributes": .array([
                 Self.attribute("service.name", "martlet"), Self.attribute("service.instance.id", "\(hostID)"),
             ])
         ])
         let scope: JSONValue = .record([
-            "scope": .record(["name": .string("martlet")]), "spans": .array(stories.flatMap { spans(of: $0) }),
+            "scope": .record(["name": .string("martlet")]), "spans": .array(traces.flatMap { spans(of: $0) }),
         ])
         return .record(["resourceSpans": .array([.record(["resource": resource, "scopeSpans": .array([scope])])])])
     }
 
-    private func spans(of story: CompletedTrace) -> [JSONValue] {
-        let traceID: String = story.request.parent?.traceID ?? Self.digits(story.id.high) + Self.digits(story.id.low)
+    private func spans(of trace: CompletedTrace) -> [JSONValue] {
+        let traceID: String = trace.request.parent?.traceID ?? Self.digits(trace.id.high) + Self.digits(trace.id.low)
         let own: String = makeID()
-        let state: String? = story.request.parent?.state
+        let state: String? = trace.request.parent?.state
         var byNode: [SocketAddress: [TraceEvent]] = [:]
-        for event in story.events { byNode[event.source, default: []].append(event) }
-        let query: String = story.request.parameters.first { $0.0 == "query" }?.1 ?? ""
+        for event in trace.events { byNode[event.source, default: []].append(event) }
+        let query: String = trace.request.parameters.first { $0.0 == "query" }?.1 ?? ""
         let shape: String = StatementShape.of(query)
         var attributes: [JSONValue] = [
-            Self.attribute("db.system.name", "cassandra"), Self.attribute("server.address", story.source.hostText),
+            Self.attribute("db.system.name", "cassandra"), Self.attribute("server.address", trace.source.hostText),
         ]
         if !shape.isEmpty { attributes.append(Self.attribute("db.query.text", shape)) }
-        for (name, value) in story.request.parameters where name == "consistency_level" {
+        for (name, value) in trace.request.parameters where name == "consistency_level" {
             attributes.append(Self.attribute("cassandra.consistency.level", value.lowercased()))
         }
-        if let code = story.request.errorCode {
+        if let code = trace.request.errorCode {
             let digits = String(code)
             attributes += [Self.attribute("db.response.status_code", digits), Self.attribute("error.type", digits)]
         }
         let verb: Substring = shape.prefix { $0 != " " }
         let first: JSONValue = Self.span(
-            Identity(trace: traceID, span: own, parent: story.request.parent?.spanID, state: state),
-            name: verb.isEmpty ? story.request.request : verb.uppercased(), kind: 2,
-            from: story.startedMicroseconds, to: story.startedMicroseconds + story.durationMicroseconds, attributes,
-            byNode[story.source] ?? [], isFailure: story.request.errorCode != nil)
-        let others: [JSONValue] = byNode.filter { $0.key != story.source }.sorted { "\($0.key)" < "\($1.key)" }.map {
+            Identity(trace: traceID, span: own, parent: trace.request.parent?.spanID, state: state),
+            name: verb.isEmpty ? trace.request.request : verb.uppercased(), kind: 2,
+            from: trace.startedMicroseconds, to: trace.startedMicroseconds + trace.durationMicroseconds, attributes,
+            byNode[trace.source] ?? [], isFailure: trace.request.errorCode != nil)
+        let others: [JSONValue] = byNode.filter { $0.key != trace.source }.sorted { "\($0.key)" < "\($1.key)" }.map {
             node, events in
             let times: [Int64] = events.map(\.wallMicroseconds)
             return Self.span(

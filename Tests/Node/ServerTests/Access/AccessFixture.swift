@@ -26,7 +26,7 @@ enum AccessFixture {
     }
 
     /// The statement that makes somebody who may log in.
-    static func person(_ name: String) -> String {
+    static func createRole(_ name: String) -> String {
         "CREATE ROLE \(name) WITH LOGIN = true AND PASSWORD = '\(name)''s'"
     }
 

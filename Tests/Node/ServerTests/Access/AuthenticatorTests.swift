@@ -264,8 +264,8 @@ private final class CountingHashing: PasswordHashing {
         let wrong = "401 Provided username ann and/or password are incorrect."
         #expect(try refusal(roles, "ann:two", changes: false) == wrong)
         let missing = "permission on <all mbeans>: use GRANT"
-        let noLook: String? = try refusal(roles, "ann:one", changes: false)
-        #expect(noLook == "403 User ann has no SELECT \(missing) SELECT ON ALL MBEANS TO the role.")
+        let readRefusal: String? = try refusal(roles, "ann:one", changes: false)
+        #expect(readRefusal == "403 User ann has no SELECT \(missing) SELECT ON ALL MBEANS TO the role.")
         #expect(try refusal(roles, "eye:eye", changes: false) == nil)
         let noChange: String? = try refusal(roles, "eye:eye", changes: true)
         #expect(noChange == "403 User eye has no EXECUTE \(missing) EXECUTE ON ALL MBEANS TO the role.")

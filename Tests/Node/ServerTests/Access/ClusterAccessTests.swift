@@ -14,7 +14,7 @@ import Testing
 
     private static func cluster() throws -> SimulatedCluster {
         try AccessFixture.started(
-            nodeCount: 3, AccessFixture.person("ann"), AccessFixture.person("bob"), "GRANT SELECT ON k.t TO ann")
+            nodeCount: 3, AccessFixture.createRole("ann"), AccessFixture.createRole("bob"), "GRANT SELECT ON k.t TO ann")
     }
 
     private static func refusal(_ text: String, _ connection: CQLConnection) async throws -> CQLError? {
@@ -130,14 +130,14 @@ import Testing
     // MARK: Operators
 
     /// What `/health` says.
-    private struct Life: Report {
+    private struct HealthReport: Report {
         let json: JSONValue
     }
 
     @Test func operatorsHaveRolesAtTheAdminPort() throws {
         let cluster = try AccessFixture.started(
-            settings: ["admin_roles": "true"], AccessFixture.person("ann"), AccessFixture.person("eye"),
-            AccessFixture.person("ops"), "GRANT SELECT ON ALL MBEANS TO eye", "GRANT EXECUTE ON ALL MBEANS TO ops")
+            settings: ["admin_roles": "true"], AccessFixture.createRole("ann"), AccessFixture.createRole("eye"),
+            AccessFixture.createRole("ops"), "GRANT SELECT ON ALL MBEANS TO eye", "GRANT EXECUTE ON ALL MBEANS TO ops")
         try cluster.run { cluster in
             func client(_ name: String?, _ password: String? = nil) -> AdminClient {
                 AdminClient(
@@ -145,7 +145,7 @@ import Testing
                     credentials: name.map { .init(user: $0, password: password ?? "\($0)'s") },
                     host: cluster.node.machine.host)
             }
-            func looks(_ client: AdminClient) async -> AdminClientError? {
+            func readError(_ client: AdminClient) async -> AdminClientError? {
                 do throws(AdminClientError) { _ = try await client.get("/version", as: VersionReport.self) } catch {
                     return error
                 }
@@ -158,22 +158,22 @@ import Testing
                 return nil
             }
             let missing = "permission on <all mbeans>"
-            #expect(await looks(client(nil)) == .unauthorized("A username and a password are required."))
+            #expect(await readError(client(nil)) == .unauthorized("A username and a password are required."))
             #expect(
-                await looks(client("ops", "no"))
+                await readError(client("ops", "no"))
                     == .unauthorized("Provided username ops and/or password are incorrect."))
-            #expect(await looks(client("ann"))?.description.contains("ann has no SELECT \(missing)") == true)
-            #expect(await looks(client("eye")) == nil)
+            #expect(await readError(client("ann"))?.description.contains("ann has no SELECT \(missing)") == true)
+            #expect(await readError(client("eye")) == nil)
             #expect(await changes(client("eye"))?.description.contains("eye has no EXECUTE \(missing)") == true)
             for name in ["ops", "cassandra"] {
-                #expect(await looks(client(name)) == nil)
+                #expect(await readError(client(name)) == nil)
                 #expect(await changes(client(name)) == nil)
             }
             #expect(try await client(nil).get("/ready", as: Readiness.self).isReady)
-            _ = try await client(nil).get("/health", as: Life.self)
+            _ = try await client(nil).get("/health", as: HealthReport.self)
             let root = try await cluster.logIn("cassandra")
             _ = try await root.query("REVOKE EXECUTE ON ALL MBEANS FROM ops")
-            #expect(await looks(client("ops"))?.description.contains("ops has no SELECT \(missing)") == true)
+            #expect(await readError(client("ops"))?.description.contains("ops has no SELECT \(missing)") == true)
         }
     }
 }

@@ -82,12 +82,12 @@ import Testing
         (["initial_password_file": "/empty"], "does not contain a password"),
         (["initial_password": String(repeating: "x", count: 73)], "72 bytes by bcrypt, but this one has 73"),
     ])
-    func aPasswordThatCanBeNoneKeepsTheNodeFromStarting(settings: [String: String], words: String) throws {
+    func aPasswordThatCanBeNoneKeepsTheNodeFromStarting(settings: [String: String], message: String) throws {
         let cluster = try Self.cluster(settings: settings)
         try cluster.run { cluster in
             try await Self.write("\n", to: "/empty", of: cluster.node)
             let failure = await #expect(throws: ConfigurationError.self) { try await cluster.node.start() }
-            #expect(failure?.description.contains(words) == true, "\(String(describing: failure))")
+            #expect(failure?.description.contains(message) == true, "\(String(describing: failure))")
         }
     }
 
@@ -104,7 +104,7 @@ import Testing
 
     @Test func whoIsLockedOutComesBack() throws {
         let cluster = try AccessFixture.started(
-            "CREATE ROLE boss WITH SUPERUSER = true AND LOGIN = true AND PASSWORD = 'x'", AccessFixture.person("ann"),
+            "CREATE ROLE boss WITH SUPERUSER = true AND LOGIN = true AND PASSWORD = 'x'", AccessFixture.createRole("ann"),
             "ALTER ROLE ann WITH ACCESS FROM CIDRS {'192.0.2.1'}")
         try cluster.run { cluster in
             let boss = try await cluster.logIn("boss", "x")

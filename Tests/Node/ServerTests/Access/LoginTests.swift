@@ -81,7 +81,7 @@ import Testing
         try cluster.start()
         try cluster.run { cluster in
             let root = try await cluster.logIn("cassandra")
-            for name in ["ann", "bob", "eve"] { _ = try await root.query(AccessFixture.person(name)) }
+            for name in ["ann", "bob", "eve"] { _ = try await root.query(AccessFixture.createRole(name)) }
             _ = try await root.query("CREATE ROLE staff WITH PASSWORD = 'staff''s'")
             _ = try await root.query("CREATE ROLE bare WITH LOGIN = true")
             _ = try await root.query("ALTER ROLE bob WITH ACCESS TO DATACENTERS {'west'}")
@@ -122,11 +122,11 @@ import Testing
                 return
             }
             #expect(options["AUTHENTICATORS"] == ["MutualTls", "Password"])
-            let wanted: [(names: String?, isRefused: Bool)] = [
+            let cases: [(names: String?, isRefused: Bool)] = [
                 (nil, false), ("Password", false), ("password, MutualTls", false), ("Kerberos", false), ("", false),
                 ("MutualTls", true),
             ]
-            for (names, isRefused) in wanted {
+            for (names, isRefused) in cases {
                 let client = try await cluster.clients.open(to: cluster.node, version: .v4)
                 let own: [String: String] = names.map { ["AUTHENTICATORS": $0] } ?? [:]
                 client.send(client.message(.startup, stream: 0) { $0.writeStartup(options: own) })

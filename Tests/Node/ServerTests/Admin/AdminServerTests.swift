@@ -29,8 +29,8 @@ private struct FakeAdministration: WholeAdministration {
 
     func readiness() async -> Readiness { Readiness(isReady: isReady, reason: isReady ? nil : "It starts.") }
 
-    func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice {
-        .notWithoutLoss("It is alone.")
+    func stopAdvice(within timeout: Duration) async throws(AdminFailure) -> StopAdvice {
+        .alwaysUnsafe("It is alone.")
     }
 
     func version() async -> VersionReport {
@@ -82,8 +82,8 @@ private struct WorkingAdministration: WholeAdministration {
     }
 
     func readiness() async -> Readiness { Readiness(isReady: true) }
-    func stopAdvice(within patience: Duration) async throws(AdminFailure) -> StopAdvice {
-        .notWithoutLoss("It is alone.")
+    func stopAdvice(within timeout: Duration) async throws(AdminFailure) -> StopAdvice {
+        .alwaysUnsafe("It is alone.")
     }
 
     func version() async -> VersionReport { VersionReport(release: "1", cql: "2", protocols: [3]) }

@@ -89,7 +89,7 @@ import Testing
             #expect(failed.state == .failed && failed.reason?.contains("repair --resume") == true)
             try await cluster.bringUp(3)
             _ = try await cluster.operate("/repair/cluster", ["keyspace": "k", "kind": "preview"])
-            let saved: JSONValue = try await cluster.look("/repair/status")["cluster_repair"]
+            let saved: JSONValue = try await cluster.getJSON("/repair/status")["cluster_repair"]
             let done = try await cluster.operate("/repair/resume", [:])
             #expect(done.result["ranges_resumed"] == saved["ranges_done"] && saved["ranges_done"].integerValue > 0)
             #expect(try await cluster.repairedRanges().count == done.total)
@@ -120,7 +120,7 @@ import Testing
             }
             try await cluster.takeDown(3)
             try await cluster.waitUntil("the repair has failed", within: 60) {
-                try await cluster.look("/repairs")["repairs"].elements[0]["state"] == .string("failed")
+                try await cluster.getJSON("/repairs")["repairs"].elements[0]["state"] == .string("failed")
             }
             let rows: [String] = try await cluster.cql(
                 "SELECT successful_ranges FROM system_distributed.parent_repair_history", .quorum)
@@ -134,10 +134,10 @@ import Testing
             for name in ["cluster-repair", "cluster-repair.copy"] {
                 cluster.nodes[0].machine.disk.flipBit(0, ofByte: 0, in: "/data/metadata/\(name)")
             }
-            let error: String = try await cluster.look("/repair/status")["cluster_repair"]["error"].plainText
+            let error: String = try await cluster.getJSON("/repair/status")["cluster_repair"]["error"].plainText
             #expect(error.contains("is corrupt") && !error.contains("replace"))
             #expect(try await cluster.operate("/repair/cluster", ["keyspace": "k"]).state == .done)
-            #expect(try await cluster.look("/repair/status")["cluster_repair"] == .null)
+            #expect(try await cluster.getJSON("/repair/status")["cluster_repair"] == .null)
         }
     }
 
@@ -158,7 +158,7 @@ import Testing
             let id: String = try await cluster.beginSlowRepair()
             await #expect(throws: AdminClientError.self) { try await cluster.operate("/repair/cluster") }
             if isInterrupted {
-                let job: String = try await cluster.look("/repairs")["repairs"].elements[0]["id"].plainText
+                let job: String = try await cluster.getJSON("/repairs")["repairs"].elements[0]["id"].plainText
                 try await cluster.port(0).post("/repairs/cancel", [.init("id", job)])
                 #expect(try await cluster.operate("/repair/resume", [:]).state == .stopped)
             }
@@ -190,7 +190,7 @@ extension SimulatedCluster {
         AdminClient("127.0.0.1", port: 7_199, host: nodes[node].machine.host)
     }
 
-    fileprivate func look(_ path: String) async throws -> JSONValue {
+    fileprivate func getJSON(_ path: String) async throws -> JSONValue {
         try await port(0).get(path, as: Document.self).json
     }
 
@@ -229,7 +229,7 @@ extension SimulatedCluster {
         let begun: JSONValue = try await port(0).post(
             "/repair/cluster", [.init("keyspace", "k"), .init("kind", "full"), .init("wait", "false")])
         try await waitUntil("three ranges are in the checkpoint", within: 300) {
-            let saved: JSONValue = try await look("/repair/status")["cluster_repair"]
+            let saved: JSONValue = try await getJSON("/repair/status")["cluster_repair"]
             try #require(saved["running"].isTrue)
             return saved["ranges_done"].integerValue >= 3
         }

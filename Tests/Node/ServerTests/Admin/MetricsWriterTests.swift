@@ -62,12 +62,12 @@ import Testing
         }
         let written: String = text { writer in
             writer.family("martlet_table_reads_total", .counter, "Reads.")
-            for (place, label) in labels.enumerated() { writer.sample(label, place * 1_001) }
+            for (position, label) in labels.enumerated() { writer.sample(label, position * 1_001) }
         }
         let lines: [Substring] = written.split(separator: "\n").dropFirst(2).map { $0 }
         #expect(lines.count == labels.count)
-        for (place, line) in lines.enumerated() {
-            #expect(line == "martlet_table_reads_total{keyspace=\"k\",table=\"t\(place)\"} \(place * 1_001)")
+        for (position, line) in lines.enumerated() {
+            #expect(line == "martlet_table_reads_total{keyspace=\"k\",table=\"t\(position)\"} \(position * 1_001)")
         }
     }
 }

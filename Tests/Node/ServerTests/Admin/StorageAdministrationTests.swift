@@ -135,8 +135,8 @@ import Testing
             for (name, ttl) in [("kept", nil), ("short", "2m")] as [(String, String?)] {
                 var query = [HTTPRequest.Parameter("keyspace", "k"), HTTPRequest.Parameter("tag", name)]
                 if let ttl { query.append(HTTPRequest.Parameter("ttl", ttl)) }
-                let made = try await StorageAdministrationTests.client(cluster).operate("/snapshot", query) { _ in }
-                #expect(made.result["name"] == .string(name))
+                let report = try await StorageAdministrationTests.client(cluster).operate("/snapshot", query) { _ in }
+                #expect(report.result["name"] == .string(name))
             }
             let all = try await StorageAdministrationTests.get("/listsnapshots", of: cluster)["snapshots"].elements
             #expect(all.map { $0["name"].plainText } == ["kept", "short"])
@@ -158,8 +158,8 @@ import Testing
     @Test func aSnapshotTakesATableThatIsNamedTwiceOnce() throws {
         try StorageAdministrationTests.started().run { cluster in
             let query = StorageAdministrationTests.parameters(["keyspace": "k", "table": "t", "tables": "k.t"])
-            let made = try await StorageAdministrationTests.client(cluster).operate("/snapshot", query) { _ in }
-            #expect(made.result["tables"] == .integer(1))
+            let report = try await StorageAdministrationTests.client(cluster).operate("/snapshot", query) { _ in }
+            #expect(report.result["tables"] == .integer(1))
         }
     }
 

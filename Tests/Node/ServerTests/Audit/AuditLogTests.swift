@@ -187,8 +187,8 @@ import Testing
             connection.close()
             let entries = try await AuditTrail.entries(of: cluster.node)
             #expect(entries.last?["operation"].plainText == "SELECT * FROM k.t WHERE id = 1")
-            let told: [String] = cluster.node.logLines.filter { $0.contains("audit log") }
-            #expect(told.count == 2)
+            let logged: [String] = cluster.node.logLines.filter { $0.contains("audit log") }
+            #expect(logged.count == 2)
         }
     }
 

@@ -21,9 +21,9 @@ import Testing
         (["max_log_size": "1000"], "is less than 1MiB"), (["max_queue_weight": "0"], "no entry would be kept"),
         (["excluded_categories": "QUERY,READ"], "Unknown audit log category READ"),
     ])
-    func whatWouldWriteNothingIsRefused(settings: [String: String], words: String) {
+    func whatWouldWriteNothingIsRefused(settings: [String: String], message: String) {
         let failure = #expect(throws: ConfigurationError.self) { try options(settings) }
-        #expect(failure?.description.contains(words) == true)
+        #expect(failure?.description.contains(message) == true)
     }
 
     @Test func whatIsExcludedIsSoEvenWhenItIsIncluded() {

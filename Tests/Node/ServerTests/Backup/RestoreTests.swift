@@ -109,11 +109,11 @@ import Testing
                 ("n", ["class": "LocalStrategy"], "no replicas"), ("n", [:], "is invalid"),
                 ("n", ["class": "EverywhereStrategy", "x": "1"], "unknown option x"),
             ]
-            for (name, replication, words) in cases {
+            for (name, replication, message) in cases {
                 let outcome = try await test.restore(.keyspace("k")) {
                     ($0.target, $0.replication, $0.overwrites) = (.keyspace(name), replication, true)
                 }
-                #expect(outcome.failure?.kind == .invalid && outcome.message.contains(words), "\(outcome.message)")
+                #expect(outcome.failure?.kind == .invalid && outcome.message.contains(message), "\(outcome.message)")
             }
         }
     }

@@ -88,17 +88,17 @@ import Testing
 
     @Test func statementsWithUnknownReplicasOrWithoutPermissionAreRefused() throws {
         let cluster = try AccessFixture.started(
-            settings: ["authorizer": "CassandraAuthorizer"], AccessFixture.person("ann"),
+            settings: ["authorizer": "CassandraAuthorizer"], AccessFixture.createRole("ann"),
             "CREATE TABLE k.u (id uuid PRIMARY KEY)", "GRANT MODIFY ON k.u TO ann")
         try cluster.run { cluster in
             let ann = try await cluster.logIn("ann")
-            for (text, words) in [
+            for (text, message) in [
                 ("INSERT INTO k.u (id) VALUES (uuid())", "differs"), ("INSERT INTO k.u (id) VALUES (?)", "markers"),
                 ("TRUNCATE k.u", "is not a SELECT"), ("SELECT * FROM system.local", "not replicated"),
                 ("SELECT * FROM k.u", "no SELECT permission on <table k.u>"),
             ] {
                 let error = try await AccessFixture.refusal { try await Self.report(text, ann) }
-                #expect(error?.message.contains(words) == true, "\(text)")
+                #expect(error?.message.contains(message) == true, "\(text)")
             }
         }
     }

@@ -129,9 +129,9 @@ import Testing
     /// Only the node that drives a change knows what it waits for.
     private func expectWaitForHealing(_ nodes: OperatedCluster) async throws {
         try await nodes.letTimePass(.seconds(30))
-        var words: [String] = []
-        for index in 0..<2 { words += try await nodes.ring(at: index) { await $0.reports.map(\.waitReason) } }
-        #expect(words.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(words)")
+        var waitReasons: [String] = []
+        for index in 0..<2 { waitReasons += try await nodes.ring(at: index) { await $0.reports.map(\.waitReason) } }
+        #expect(waitReasons.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(waitReasons)")
     }
 
     @Test func aDatacenterThatIsDownIsNotRemovedWhileItHasTheOnlyCompleteReplica() throws {

@@ -113,14 +113,14 @@ import Testing
         }
     }
 
-    @Test(arguments: [0, 1]) func aReplayedBatchBringsExactlyWhatIsNotDeleted(keeper: Int) throws {
+    @Test(arguments: [0, 1]) func aReplayedBatchBringsExactlyWhatIsNotDeleted(batchlogNode: Int) throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
             try await nodes.query("ALTER TABLE k.t WITH " + Self.options)
             try await nodes.query("DELETE FROM k.t WHERE id = 1", at: 0, .all)
             let files = try await repair(nodes)
             let batch = StoredBatch(
                 id: UUID(high: 0x1000, low: 1), mutations: try [1, 2].map { insert($0, try table(nodes)) })
-            try await nodes[keeper].perform { try await $0.parts.coordination.batchLog.store(batch) }
+            try await nodes[batchlogNode].perform { try await $0.parts.coordination.batchLog.store(batch) }
             try await purgeAndLose(files, nodes)
             #expect(try await nodes.count(at: 1, .nodeLocal) == 1)
         }

@@ -53,8 +53,8 @@ import Testing
             _ = try await first.query(SchemaFaultTests.keyspace)
             cluster.nodes[0].machine.disk.faults.failingPathPart = "metadata/edit"
             cluster.nodes[0].machine.disk.faults.failureProbability = 1
-            let told: String = await SchemaFaultTests.refusal(NodeFixture.table, first) ?? ""
-            #expect(told.contains("was committed and will take effect"), "\(told)")
+            let message: String = await SchemaFaultTests.refusal(NodeFixture.table, first) ?? ""
+            #expect(message.contains("was committed and will take effect"), "\(message)")
             let other = try await cluster.clients.connect(to: cluster.nodes[1])
             #expect(try await other.query("SELECT * FROM k.t").rows.isEmpty)
             #expect(await SchemaFaultTests.refusal("SELECT * FROM k.t", first) != nil)
@@ -70,9 +70,9 @@ import Testing
             let connection = try await cluster.clients.connect(to: cluster.node)
             let used: Int = cluster.node.machine.disk.usedByteCount
             cluster.node.machine.disk.faults.capacityByteCount = used
-            let told: String =
+            let message: String =
                 await SchemaFaultTests.refusal("CREATE TABLE k.later (id int PRIMARY KEY)", connection) ?? ""
-            #expect(told.contains("could not store the change"), "\(told)")
+            #expect(message.contains("could not store the change"), "\(message)")
             cluster.node.machine.disk.faults.capacityByteCount = nil
             #expect(await SchemaFaultTests.refusal("CREATE TABLE k.later (id int PRIMARY KEY)", connection) == nil)
             #expect(try await connection.query("SELECT * FROM k.later").rows.isEmpty)

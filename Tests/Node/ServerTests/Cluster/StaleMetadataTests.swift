@@ -99,7 +99,7 @@ import Testing
     }
 
     @Test func aRequestThatWaitsForMetadataIsRefusedIfItsRoleWasDropped() throws {
-        try AccessFixture.started(nodeCount: 3, AccessFixture.person("ann"), "GRANT MODIFY ON k.t TO ann").run {
+        try AccessFixture.started(nodeCount: 3, AccessFixture.createRole("ann"), "GRANT MODIFY ON k.t TO ann").run {
             cluster in
             let root = try await cluster.logIn("cassandra")
             let ann = try await cluster.logIn("ann", at: 1)
@@ -119,7 +119,7 @@ import Testing
     }
 
     @Test func aLoginWithAnOldPasswordOnAStaleNodeEndsWhenTheNodeCatchesUp() throws {
-        let statements = (AccessFixture.person("ann"), "GRANT SELECT ON k.t TO ann")
+        let statements = (AccessFixture.createRole("ann"), "GRANT SELECT ON k.t TO ann")
         try AccessFixture.started(nodeCount: 3, statements.0, statements.1).run { cluster in
             let root = try await cluster.logIn("cassandra")
             Self.failMetadata(of: cluster.nodes[1])
@@ -155,7 +155,7 @@ import Testing
     }
 
     @Test func aNodeThatCannotStoreARevokeAuthorizesNothing() throws {
-        let cluster = try AccessFixture.started(nodeCount: 3, AccessFixture.person("ann"), "GRANT SELECT ON k.t TO ann")
+        let cluster = try AccessFixture.started(nodeCount: 3, AccessFixture.createRole("ann"), "GRANT SELECT ON k.t TO ann")
         try cluster.run { cluster in
             let (root, ann) = (try await cluster.logIn("cassandra"), try await cluster.logIn("ann", at: 1))
             let select = "SELECT v FROM k.t WHERE id = 1"

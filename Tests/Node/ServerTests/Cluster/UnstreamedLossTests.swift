@@ -90,8 +90,8 @@ import Testing
             let handed = try #require(try begun.handingOver(change.id, .wholeRing))
             let topology = Topology(handed, local: former)
             let plan = HealingPlan(
-                .all, [topology.placement(for: .simple(factor: 1))], local: former, givenUp: [],
-                keepers: [(former, TokenRanges.none, TokenRanges.none)], gained: TokenTimeMap(), in: topology,
+                .all, [topology.placement(for: .simple(factor: 1))], local: former, declaredDead: [],
+                formerOwners: [(former, TokenRanges.none, TokenRanges.none)], gained: TokenTimeMap(), in: topology,
                 isAlive: { _ in true })
             #expect(plan.obstacle(lacking: [new: TokenRanges.none]) == (isStreamed ? nil : .onlyReplica))
         }

@@ -31,8 +31,8 @@ import Testing
         }
 
         func values(_ column: String, of index: Int) -> [Int] {
-            guard let place = json["columns"].elements.firstIndex(of: .string(column)) else { return [] }
-            return node(index)["samples"].elements.map { $0.elements[place].integerValue }
+            guard let position = json["columns"].elements.firstIndex(of: .string(column)) else { return [] }
+            return node(index)["samples"].elements.map { $0.elements[position].integerValue }
         }
 
         func total(_ column: String, of index: Int) -> Int { values(column, of: index).reduce(0, +) }
@@ -218,8 +218,8 @@ import Testing
             try await nodes.fill(.one)
             try await Self.letSamplesPass(1, on: nodes)
             #expect(try await History(nodes).total("writes", of: 0) == OperatedCluster.rowCount)
-            for words in ["Cannot read the dashboard", "Cannot save the dashboard"] {
-                #expect(nodes[0].logLines.count { $0.contains(words) } == 1)
+            for message in ["Cannot read the dashboard", "Cannot save the dashboard"] {
+                #expect(nodes[0].logLines.count { $0.contains(message) } == 1)
             }
         }
     }

@@ -7,7 +7,7 @@ import Simulation
 enum GuardrailFixture {
     static func started(nodeCount: Int = 1, settings: [String: String] = [:]) throws -> SimulatedCluster {
         try AccessFixture.started(
-            nodeCount: nodeCount, settings: settings, AccessFixture.person("ann"), AccessFixture.person("bob"),
+            nodeCount: nodeCount, settings: settings, AccessFixture.createRole("ann"), AccessFixture.createRole("bob"),
             "GRANT ALL ON ALL KEYSPACES TO ann", "GRANT ALL ON ALL KEYSPACES TO bob",
             "CREATE TABLE k.c (id int PRIMARY KEY, l list<int>, m map<text, text>, f frozen<set<int>>, v text, e vector<float, 2>)",
             "CREATE INDEX ON k.c (v) USING 'sai'", "CREATE INDEX ON k.c (full(f)) USING 'sai'",

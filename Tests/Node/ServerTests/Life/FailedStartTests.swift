@@ -11,7 +11,7 @@ import Testing
         try cluster.run { cluster in
             let host: Host = cluster.node.machine.host
             let other: any Listener = try await host.network.listen(
-                at: cluster.node.address, on: host.loops, security: nil, makeHandler: { _ in Nobody() })
+                at: cluster.node.address, on: host.loops, security: nil, makeHandler: { _ in IdleHandler() })
             await #expect(throws: (any Error).self) { try await cluster.node.start() }
             await other.close()
             // The folder and the other ports are free again, too.
@@ -23,7 +23,7 @@ import Testing
     }
 
     /// Holds a port, and lets nobody in.
-    private final class Nobody: ConnectionHandler {
+    private final class IdleHandler: ConnectionHandler {
         func opened(_ connection: any Connection) { connection.close() }
         func received(_ bytes: UnsafeRawBufferPointer) -> Int { bytes.count }
         func receiveCompleted() {}

@@ -97,7 +97,7 @@ import Testing
     }
 
     /// What the log has got since this was asked last.
-    private func news() -> [String] {
+    private func newLogLines() -> [String] {
         lines.all.withLock { lines in
             defer { lines = [] }
             return lines
@@ -108,13 +108,13 @@ import Testing
         let end: Int64 = now + 100 * CertificateWatchTests.day
         try begin(endsAt: end)
         try world.run(for: .seconds(600))
-        #expect(news().isEmpty)
+        #expect(newLogLines().isEmpty)
         for path in ["/node.pem", "/node.key"] { try write(end + 1, to: path) }
         try world.run(for: .seconds(61))
         #expect(certificates.expiries.map(\.seconds) == [end + 1])
-        let said: [String] = news()
-        #expect(said.count == 1 && said[0].contains("Reloaded changed certificates"), "\(said)")
-        #expect(said.first?.contains("port=clients") == true, "\(said)")
+        let logged: [String] = newLogLines()
+        #expect(logged.count == 1 && logged[0].contains("Reloaded changed certificates"), "\(logged)")
+        #expect(logged.first?.contains("port=clients") == true, "\(logged)")
     }
 
     @Test func halfOfAChangeIsWaitedForQuietlyAndToldOnceWhenItLasts() throws {
@@ -122,15 +122,15 @@ import Testing
         try begin(endsAt: end)
         try write(end + 1, to: "/node.pem")
         try world.run(for: .seconds(61))
-        #expect(news().isEmpty)
+        #expect(newLogLines().isEmpty)
         #expect(certificates.expiries.map(\.seconds) == [end])
         try world.run(for: .seconds(600))
-        let said: [String] = news()
-        #expect(said.count == 1 && said[0].contains("the previous certificate remains in use"), "\(said)")
-        #expect(said.first?.contains("does not match the certificate") == true, "\(said)")
+        let logged: [String] = newLogLines()
+        #expect(logged.count == 1 && logged[0].contains("the previous certificate remains in use"), "\(logged)")
+        #expect(logged.first?.contains("does not match the certificate") == true, "\(logged)")
         try write(end + 1, to: "/node.key")
         try world.run(for: .seconds(61))
-        #expect(news().count == 1)
+        #expect(newLogLines().count == 1)
         #expect(certificates.expiries.map(\.seconds) == [end + 1])
     }
 
@@ -138,24 +138,24 @@ import Testing
         let day: Int64 = CertificateWatchTests.day
         try begin(endsAt: now + 31 * day)
         try world.run(for: .seconds(day - 60))
-        #expect(news().isEmpty)
+        #expect(newLogLines().isEmpty)
         try world.run(for: .seconds(3 * day))
-        let said: [String] = news()
-        #expect(said.count == 3 && said.allSatisfy { $0.contains("A certificate expires soon") }, "\(said)")
+        let logged: [String] = newLogLines()
+        #expect(logged.count == 3 && logged.allSatisfy { $0.contains("A certificate expires soon") }, "\(logged)")
     }
 
     @Test func whatHasEndedIsAnError() {
-        var news = CertificateLogPolicy()
+        var logPolicy = CertificateLogPolicy()
         let end = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 1_000)
-        #expect(news.checkExpiry(end, at: 1_000) == .expiresSoon)
-        #expect(news.checkExpiry(end, at: 1_001) == nil)
-        #expect(news.checkExpiry(end, at: 1_000 + CertificateLogPolicy.warningInterval) == .expired)
+        #expect(logPolicy.checkExpiry(end, at: 1_000) == .expiresSoon)
+        #expect(logPolicy.checkExpiry(end, at: 1_001) == nil)
+        #expect(logPolicy.checkExpiry(end, at: 1_000 + CertificateLogPolicy.warningInterval) == .expired)
         // A new one that ends soon too is told of at once.
         let next = NodeCertificates.CertificateExpiry(port: .nodes, setting: "x", seconds: 100_000)
-        #expect(news.checkExpiry(next, at: 87_401) == .expiresSoon)
+        #expect(logPolicy.checkExpiry(next, at: 87_401) == .expiresSoon)
         let later = NodeCertificates.CertificateExpiry(
             port: .nodes, setting: "x", seconds: 87_401 + CertificateLogPolicy.warningSeconds)
-        #expect(news.checkExpiry(later, at: 87_401) == nil)
+        #expect(logPolicy.checkExpiry(later, at: 87_401) == nil)
     }
 
     // MARK: Certificates of clients
@@ -186,24 +186,24 @@ import Testing
             objection(days: 366, left: 100, strict)?.description
                 == "the certificate of the other side is refused: its validity period exceeds "
                 + "max_certificate_validity_period")
-        #expect(news().count == 1)
+        #expect(newLogLines().count == 1)
         #expect(objection(days: 36_500, left: 100, try rules([:])) == nil)
     }
 
     @Test func aClientsCertificateThatEndsSoonIsNamedOnceADay() throws {
-        let usual: ClientCertificateRules = try rules([:])
-        for _ in 0..<3 { #expect(objection(days: 365, left: 29, usual) == nil) }
-        #expect(objection(days: 365, left: 31, name: "spiffe://a/c", usual) == nil)
+        let defaultRules: ClientCertificateRules = try rules([:])
+        for _ in 0..<3 { #expect(objection(days: 365, left: 29, defaultRules) == nil) }
+        #expect(objection(days: 365, left: 31, name: "spiffe://a/c", defaultRules) == nil)
         // Made for a day: a program will renew it.
-        #expect(objection(days: 1, left: 0, name: "spiffe://a/d", usual) == nil)
-        let said: [String] = news()
-        #expect(said.count == 1 && said[0].contains("client.name=spiffe://a/b"), "\(said)")
+        #expect(objection(days: 1, left: 0, name: "spiffe://a/d", defaultRules) == nil)
+        let logged: [String] = newLogLines()
+        #expect(logged.count == 1 && logged[0].contains("client.name=spiffe://a/b"), "\(logged)")
         try world.run(for: .seconds(CertificateWatchTests.day))
-        #expect(objection(days: 365, left: 29, usual) == nil)
-        #expect(news().count == 1)
-        for number in 0..<200 { _ = objection(days: 365, left: 29, name: "spiffe://a/\(number)", usual) }
-        #expect(news().count == 99)
+        #expect(objection(days: 365, left: 29, defaultRules) == nil)
+        #expect(newLogLines().count == 1)
+        for number in 0..<200 { _ = objection(days: 365, left: 29, name: "spiffe://a/\(number)", defaultRules) }
+        #expect(newLogLines().count == 99)
         #expect(objection(days: 365, left: 29, try rules(["certificate_validity_warn_threshold": "0s"])) == nil)
-        #expect(news().isEmpty)
+        #expect(newLogLines().isEmpty)
     }
 }

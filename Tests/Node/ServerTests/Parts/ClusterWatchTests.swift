@@ -10,7 +10,7 @@ import Testing
 
 /// What clients are told of other nodes.
 @Suite struct ClusterWatchTests {
-    private final class Told: Sendable {
+    private final class EventRecorder: Sendable {
         let events = Mutex<[Event]>([])
     }
 
@@ -22,15 +22,15 @@ import Testing
     }
 
     @Test func clientsHearOfARemovedNodeThatWasNeverSeenUp() {
-        let told = Told()
+        let recorder = EventRecorder()
         let world = SimulatedWorld(seed: 1)
         let watch = ClusterWatch(
             local: member(1, .normal).id, time: world.makeHost(name: "node").host.time,
-            tell: { event in told.events.withLock { $0.append(event) } })
+            notifyClients: { event in recorder.events.withLock { $0.append(event) } })
         watch.membersChanged([member(1, .normal), member(2, .normal)])
-        #expect(told.events.withLock { $0 } == [])
+        #expect(recorder.events.withLock { $0 } == [])
         let removed = Event.topology(.removedNode, NodeAddresses.endpoint(member(2, .left).native))
         for _ in 0..<2 { watch.membersChanged([member(1, .normal), member(2, .left)]) }
-        #expect(told.events.withLock { $0 } == [removed])
+        #expect(recorder.events.withLock { $0 } == [removed])
     }
 }

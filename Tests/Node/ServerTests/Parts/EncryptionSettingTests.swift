@@ -50,19 +50,19 @@ import Testing
     }
 
     @Test func anAdminAddressThatOthersReachIsRefusedWithWhatIsMissing() throws {
-        let words: String = try refusal(["admin_address": "10.0.0.1"])
+        let message: String = try refusal(["admin_address": "10.0.0.1"])
         #expect(
-            words.contains("also set admin_tls_certificate, admin_tls_key, admin_password_file,"), "\(words)")
+            message.contains("also set admin_tls_certificate, admin_tls_key, admin_password_file,"), "\(message)")
     }
 
     @Test(arguments: ["all", "dc", "rack"])
     func nodesNeedToKnowWhomTheyTakeForNodes(_ encryption: String) throws {
-        let words: String = try refusal(["server_encryption_options.internode_encryption": encryption])
-        #expect(words.contains("Internode TLS requires server_encryption_options.trusted_certificates"), "\(words)")
+        let message: String = try refusal(["server_encryption_options.internode_encryption": encryption])
+        #expect(message.contains("Internode TLS requires server_encryption_options.trusted_certificates"), "\(message)")
     }
 
     @Test func halfOfAnIdentityIsRefused() throws {
-        let words: String = try refusal(["admin_tls_certificate": "/a.pem"])
-        #expect(words.contains("TLS requires the setting admin_tls_key as well as admin_tls_certificate"), "\(words)")
+        let message: String = try refusal(["admin_tls_certificate": "/a.pem"])
+        #expect(message.contains("TLS requires the setting admin_tls_key as well as admin_tls_certificate"), "\(message)")
     }
 }

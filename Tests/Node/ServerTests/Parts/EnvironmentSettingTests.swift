@@ -4,7 +4,7 @@ import Testing
 
 /// Settings that a container is given by its environment.
 @Suite struct EnvironmentSettingTests {
-    private func take(
+    private func apply(
         _ variables: [String: String], into configuration: inout NodeConfiguration
     ) throws(ConfigurationError) -> [String] {
         try EnvironmentSettings(variables.map { ($0.key, $0.value) }).load(into: &configuration)
@@ -14,7 +14,7 @@ import Testing
         let names: [String] = Settings.all.map { EnvironmentSettings.variable(of: $0.name) }
         #expect(Set(names).count == Settings.all.count)
         var configuration = NodeConfiguration()
-        let notices: [String] = try take(
+        let notices: [String] = try apply(
             ["MARTLET_CLUSTER_NAME": "a = b", "MARTLET_CLIENT_ENCRYPTION_OPTIONS_ENABLED": "true", "MARTLET_RACK": ""],
             into: &configuration)
         #expect(notices.isEmpty)
@@ -26,7 +26,7 @@ import Testing
     @Test func allWrongValuesAreToldWithTheirVariables() {
         var configuration = NodeConfiguration()
         let error = #expect(throws: ConfigurationError.self) {
-            try take(["MARTLET_NUM_TOKENS": "many", "MARTLET_SHARDS": "-1"], into: &configuration)
+            try apply(["MARTLET_NUM_TOKENS": "many", "MARTLET_SHARDS": "-1"], into: &configuration)
         }
         #expect(
             error?.description
@@ -38,7 +38,7 @@ import Testing
     @Test func aNameThatIsNearlyOneIsToldAndOthersAreNot() throws {
         var configuration = NodeConfiguration()
         // The last ones are what Kubernetes sets for a service called martlet.
-        let notices: [String] = try take(
+        let notices: [String] = try apply(
             [
                 "MARTLET_CLUSTR_NAME": "x", "MARTLET_PORT": "tcp://10.0.0.1:9042", "MARTLET_SERVICE_HOST": "10.0.0.1",
             ], into: &configuration)
@@ -53,7 +53,7 @@ import Testing
         #expect(
             throws: ConfigurationError(
                 "The environment variable MARTLET_CASSANDRA_VARIABLES must be true or false, not 1.")
-        ) { try take(["MARTLET_CASSANDRA_VARIABLES": "1"], into: &configuration) }
+        ) { try apply(["MARTLET_CASSANDRA_VARIABLES": "1"], into: &configuration) }
     }
 
     @Test func namesOfCassandrasImageAreTakenWhereTheyAreMeant() throws {
@@ -62,9 +62,9 @@ import Testing
             "CASSANDRA_BROADCAST_ADDRESS": "10.0.0.9", "MAX_HEAP_SIZE": "1G",
         ]
         var configuration = NodeConfiguration()
-        #expect(try take(variables, into: &configuration).isEmpty)
+        #expect(try apply(variables, into: &configuration).isEmpty)
         #expect(configuration[.dataCenter] == "datacenter1")
-        let notices: [String] = try take(
+        let notices: [String] = try apply(
             variables.merging(["MARTLET_CASSANDRA_VARIABLES": "true"]) { $1 }, into: &configuration)
         #expect(notices.count == 2 && notices[0].hasPrefix("The environment variable MAX_HEAP_SIZE has no effect: "))
         #expect(configuration[.seeds] == "a,b")
@@ -76,7 +76,7 @@ import Testing
     @Test(arguments: [("", "datacenter1"), ("SimpleSnitch", "datacenter1"), ("GossipingPropertyFileSnitch", "")])
     func aDatacenterWithoutASnitchHasASecondName(snitch: String, alias: String) throws {
         var configuration = NodeConfiguration()
-        _ = try take(
+        _ = try apply(
             ["MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_DC": "dc1", "CASSANDRA_ENDPOINT_SNITCH": snitch],
             into: &configuration)
         #expect(configuration[.dataCenter] == "dc1" && configuration[.dataCenterAlias] == alias)
@@ -84,7 +84,7 @@ import Testing
 
     @Test func unknownVariablesAreNamedWithoutTheirValues() throws {
         var configuration = NodeConfiguration()
-        let notices: [String] = try take(
+        let notices: [String] = try apply(
             [
                 "MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_PASSWORD": "secret", "MARTLET_ENABLE_EVERYTHING": "1",
                 "MARTLET_USERNAME": "ann", "CASSANDRA_PORT_9042_TCP_ADDR": "10.0.0.1",
@@ -98,7 +98,7 @@ import Testing
 
     @Test func quotesStayInTheClusterNameWithANotice() throws {
         var configuration = NodeConfiguration()
-        let notices: [String] = try take(
+        let notices: [String] = try apply(
             ["MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_CLUSTER_NAME": "'A'"], into: &configuration)
         #expect(configuration[.clusterName] == "'A'")
         #expect(notices.contains { $0.hasPrefix("The quotes in CASSANDRA_CLUSTER_NAME") })

@@ -69,9 +69,9 @@ import Testing
         ("full_query_logging_options.log_dir", "not supported"),
         ("audit_logging_options.archive_command", "nodes do not run commands"),
     ])
-    func settingsOfCassandraAreKnownByName(name: String, words: String) {
+    func settingsOfCassandraAreKnownByName(name: String, message: String) {
         #expect(refusal(name).hasPrefix("There is no setting \(name): "))
-        #expect(refusal(name).contains(words))
+        #expect(refusal(name).contains(message))
     }
 
     @Test func onlyNamesThatAreAlikeAreProposed() {

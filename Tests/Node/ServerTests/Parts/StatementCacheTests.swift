@@ -79,9 +79,9 @@ import Testing
                 #expect(names(cache.insert(one, [one.id])) == dropped, "seed \(seed)")
             default:
                 let parity: Int = generator.below(2)
-                let wanted: (String) -> Bool = { ($0.utf8.last ?? 0) % 2 == parity }
-                cache.keepOnly { wanted($0.text) }
-                model.removeAll { !wanted($0) }
+                let isKept: (String) -> Bool = { ($0.utf8.last ?? 0) % 2 == parity }
+                cache.keepOnly { isKept($0.text) }
+                model.removeAll { !isKept($0) }
             }
             #expect(cache.count == model.count, "seed \(seed)")
         }

@@ -42,8 +42,8 @@ import Testing
 
     @Test func aRoleSeesAndCancelsOnlyItsOwnStatementsUnlessGranted() throws {
         let cluster = try AccessFixture.started(
-            nodeCount: 2, settings: ["authorizer": "CassandraAuthorizer"], AccessFixture.person("ann"),
-            AccessFixture.person("bob"), AccessFixture.person("viewer"), AccessFixture.person("admin"),
+            nodeCount: 2, settings: ["authorizer": "CassandraAuthorizer"], AccessFixture.createRole("ann"),
+            AccessFixture.createRole("bob"), AccessFixture.createRole("viewer"), AccessFixture.createRole("admin"),
             "GRANT SELECT ON k.t TO ann", "GRANT SELECT ON \(Self.table) TO viewer",
             "GRANT MODIFY ON \(Self.table) TO admin")
         try cluster.run { cluster in
@@ -90,13 +90,13 @@ import Testing
         try NodeFixture.started().run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
             let delete = "DELETE FROM \(Self.table) WHERE id"
-            for (text, words) in [
+            for (text, message) in [
                 ("\(delete) IN (uuid(), uuid())", "To cancel"), ("\(delete) = uuid() IF EXISTS", "To cancel"),
                 ("DELETE port FROM \(Self.table) WHERE id = uuid()", "To cancel"), ("\(delete) = null", "null"),
                 ("\(delete) = blob_as_uuid(0x)", "empty"),
                 ("BEGIN BATCH \(delete) = uuid() APPLY BATCH", "not supported"),
             ] {
-                #expect(try await client.query(text).error?.message.contains(words) == true, "\(text)")
+                #expect(try await client.query(text).error?.message.contains(message) == true, "\(text)")
             }
         }
     }

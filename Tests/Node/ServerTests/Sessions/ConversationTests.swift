@@ -106,7 +106,7 @@ import Testing
                 #expect(try await client.next().header.opcode == .ready)
                 listeners.append(client)
             }
-            let deaf = try await cluster.clients.start(on: cluster.node)
+            let unregistered = try await cluster.clients.start(on: cluster.node)
             let changer = try await cluster.clients.start(on: cluster.node)
             _ = try await changer.query("CREATE TABLE k.news (id int PRIMARY KEY)")
             let expected = SchemaChange(.created, keyspace: "k", target: .table("news"))
@@ -115,7 +115,7 @@ import Testing
                 #expect(event.stream == -1)
                 #expect(try event.decoded() == .event(.schema(expected)))
             }
-            #expect(deaf.responses.count == 1, "READY and nothing else")
+            #expect(unregistered.responses.count == 1, "READY and nothing else")
         }
     }
 

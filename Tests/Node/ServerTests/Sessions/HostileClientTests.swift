@@ -18,7 +18,7 @@ import Testing
                     on: cluster.node, version: dialect.version, compression: dialect.compression)
                 let insert = try await client.prepare(NodeFixture.insert)
                 var bytes: [UInt8] = Self.conversation(client, insert, &generator)
-                Self.damage(&bytes, &generator)
+                Self.corrupt(&bytes, &generator)
                 while !bytes.isEmpty {
                     let count: Int = 1 + generator.below(bytes.count)
                     client.send(Array(bytes[..<count]))
@@ -44,7 +44,7 @@ import Testing
                 let opcodes: [Opcode] = [.query, .prepare, .execute, .batch, .register, .options, .authResponse]
                 let opcode: Opcode = opcodes[generator.below(opcodes.count)]
                 var body: [UInt8] = Self.body(opcode, insert, version, &generator)
-                Self.damage(&body, &generator)
+                Self.corrupt(&body, &generator)
                 let flags: FrameFlags = generator.oneIn(8) ? [.tracing] : generator.oneIn(8) ? [.customPayload] : []
                 let sent: [UInt8] = body
                 client.send(client.message(opcode, stream: Int16(round), flags: flags) { $0.write(sent) })
@@ -99,18 +99,18 @@ import Testing
         return bytes
     }
 
-    private static func damage(_ bytes: inout [UInt8], _ generator: inout SeededGenerator) {
+    private static func corrupt(_ bytes: inout [UInt8], _ generator: inout SeededGenerator) {
         for _ in 0...generator.below(4) where !bytes.isEmpty {
-            let place: Int = generator.below(bytes.count)
+            let offset: Int = generator.below(bytes.count)
             switch generator.below(6) {
-            case 0: bytes[place] ^= 1 << UInt8(generator.below(8))
-            case 1: bytes[place] = UInt8(generator.below(256))
-            case 2: bytes.removeSubrange(place..<min(bytes.count, place + 1 + generator.below(8)))
+            case 0: bytes[offset] ^= 1 << UInt8(generator.below(8))
+            case 1: bytes[offset] = UInt8(generator.below(256))
+            case 2: bytes.removeSubrange(offset..<min(bytes.count, offset + 1 + generator.below(8)))
             case 3:
                 let count: Int = 1 + generator.below(8)
-                bytes.insert(contentsOf: (0..<count).map { _ in UInt8(generator.below(256)) }, at: place)
-            case 4: bytes.replaceSubrange(place..<min(bytes.count, place + 4), with: [0xFF, 0xFF, 0xFF, 0xFF])
-            default: bytes.removeSubrange(place...)
+                bytes.insert(contentsOf: (0..<count).map { _ in UInt8(generator.below(256)) }, at: offset)
+            case 4: bytes.replaceSubrange(offset..<min(bytes.count, offset + 4), with: [0xFF, 0xFF, 0xFF, 0xFF])
+            default: bytes.removeSubrange(offset...)
             }
         }
     }

@@ -51,9 +51,9 @@ import Testing
             ]
             client.send(
                 client.messages { write in
-                    for place in 0..<40 {
-                        let (statement, values) = unusual[place] ?? (select, [NodeFixture.int(place * 40)])
-                        write(.execute, Int16(place), []) {
+                    for position in 0..<40 {
+                        let (statement, values) = unusual[position] ?? (select, [NodeFixture.int(position * 40)])
+                        write(.execute, Int16(position), []) {
                             $0.writeExecute(
                                 statementID: statement.statementID, resultMetadataID: statement.resultMetadataID,
                                 options: QueryOptions(), values: values, version: version)
@@ -61,10 +61,10 @@ import Testing
                     }
                 })
             for answer in try await client.next(40) {
-                let place = Int(answer.stream)
-                #expect((answer.error != nil) == [3, 5, 7].contains(place))
-                let isThere: Bool = unusual[place] == nil && place < 30
-                #expect(try answer.rows() == (isThere ? [[Array(("\(place * 40)" + padding).utf8)]] : []))
+                let position = Int(answer.stream)
+                #expect((answer.error != nil) == [3, 5, 7].contains(position))
+                let isThere: Bool = unusual[position] == nil && position < 30
+                #expect(try answer.rows() == (isThere ? [[Array(("\(position * 40)" + padding).utf8)]] : []))
             }
         }
     }
@@ -277,9 +277,9 @@ import Testing
         let cluster = try NodeFixture.started()
         try cluster.run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
-            var stranger = try await client.prepare(NodeFixture.select)
-            stranger.statementID = Array(0..<16)
-            client.send(client.executions(stranger, [[NodeFixture.int(1)]]))
+            var unprepared = try await client.prepare(NodeFixture.select)
+            unprepared.statementID = Array(0..<16)
+            client.send(client.executions(unprepared, [[NodeFixture.int(1)]]))
             guard case .unprepared(_, let id)? = try await client.next().error else {
                 Issue.record("an unknown statement was executed")
                 return

@@ -159,7 +159,7 @@ import Testing
         #expect(!refused.isEmpty && !accepted.isEmpty && refused.count + accepted.count == answers.count)
     }
 
-    @Test(arguments: [false, true]) func replicatedWritesCountTowardTheBytesInFlight(wantsToKnow: Bool) throws {
+    @Test(arguments: [false, true]) func replicatedWritesCountTowardTheBytesInFlight(throwsOnOverload: Bool) throws {
         let cluster = try SimulatedCluster(
             seed: 1, nodeCount: 3, shardCount: 1,
             settings: ["native_transport_max_request_data_in_flight_per_ip": "64KiB"])
@@ -170,7 +170,7 @@ import Testing
             try await cluster.execute(NodeFixture.table)
             let client = try await cluster.clients.start(
                 on: cluster.node, version: .v5, compression: .none,
-                options: wantsToKnow ? ["THROW_ON_OVERLOAD": "1"] : [:])
+                options: throwsOnOverload ? ["THROW_ON_OVERLOAD": "1"] : [:])
             let insert = try await client.prepare(NodeFixture.insert)
             for node in cluster.nodes {
                 node.machine.disk.faults.latency = SimulatedLatency(
@@ -181,23 +181,23 @@ import Testing
             return try await client.next(100)
         }
         let refused = answers.filter { $0.error?.code == 0x1001 }
-        #expect(refused.isEmpty != wantsToKnow)
+        #expect(refused.isEmpty != throwsOnOverload)
         #expect(answers.count { $0.error == nil } + refused.count == 100)
     }
 
-    @Test(arguments: [false, true]) func writesWaitForRoomOnWhateverShardTheyAre(wantsToKnow: Bool) throws {
+    @Test(arguments: [false, true]) func writesWaitForRoomOnWhateverShardTheyAre(throwsOnOverload: Bool) throws {
         let cluster = try NodeFixture.started(shardCount: 2, settings: ["memtable_heap_space": "2MiB"])
         let answers = try cluster.run { cluster in
             let client = try await cluster.clients.start(
                 on: cluster.node, version: .v5, compression: .none,
-                options: wantsToKnow ? ["THROW_ON_OVERLOAD": "1"] : [:])
+                options: throwsOnOverload ? ["THROW_ON_OVERLOAD": "1"] : [:])
             let insert = try await client.prepare(NodeFixture.insert)
             let value = NodeFixture.text(String(repeating: "y", count: 8_000))
             client.send(client.executions(insert, (0..<600).map { [NodeFixture.int($0), value] }))
             return try await client.next(600)
         }
         let refused = answers.filter { $0.error?.code == 0x1001 }
-        #expect(refused.isEmpty != wantsToKnow)
+        #expect(refused.isEmpty != throwsOnOverload)
         #expect(answers.count { $0.error == nil } + refused.count == 600)
     }
 

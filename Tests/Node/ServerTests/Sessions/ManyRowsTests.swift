@@ -99,13 +99,13 @@ import Testing
                 let (columns, limit) = (
                     ManyRowsTests.selections[model.generator.below(3)], 1 + model.generator.below(900)
                 )
-                let wanted = model.rows.keys.filter { $0 >= lower.1 && $0 <= upper.1 }.sorted {
+                let expectedRows = model.rows.keys.filter { $0 >= lower.1 && $0 <= upper.1 }.sorted {
                     ($0 < $1) == (round < 9)
                 }
                 let text =
                     "SELECT \(columns) FROM k.m WHERE p = 1\(lower.0)\(upper.0) ORDER BY c \(round < 9 ? "ASC" : "DESC") LIMIT \(limit)"
                 let found = try await model.pages(text, size: 20 + model.generator.below(400))
-                #expect(found == model.expected(wanted.prefix(limit), columns), "\(text)")
+                #expect(found == model.expected(expectedRows.prefix(limit), columns), "\(text)")
             }
             let filter = "FROM k.m WHERE p = 1 AND b < 'xxxxxxxxxx' AND a >= 200 AND a < 700 ORDER BY c ALLOW FILTERING"
             let passing = model.rows.filter { (200..<700).contains($1.a) && $1.b?.count ?? 10 < 10 }.keys.sorted()
@@ -168,18 +168,18 @@ import Testing
             _ = try await client.query("CREATE TABLE k.f (p int, c int, a int, v \(type), z int, PRIMARY KEY (p, c))")
             // The first rows of a read are taken one by one. Those without the column come between the others.
             var texts: [String] = (-8..<0).map { "INSERT INTO k.f (p, c, a, z) VALUES (1, \($0), -1, 1)" }
-            for (place, value) in values.enumerated() {
-                texts.append("INSERT INTO k.f (p, c, a, v, z) VALUES (1, \(2 * place), -1, \(value), 1)")
-                texts.append("INSERT INTO k.f (p, c, a) VALUES (1, \(2 * place + 1), -1)")
+            for (position, value) in values.enumerated() {
+                texts.append("INSERT INTO k.f (p, c, a, v, z) VALUES (1, \(2 * position), -1, \(value), 1)")
+                texts.append("INSERT INTO k.f (p, c, a) VALUES (1, \(2 * position + 1), -1)")
             }
             client.send(client.queries(texts))
             for answer in try await client.next(texts.count) { #expect(answer.error == nil) }
             let comparisons: [(String, (Int, Int) -> Bool)] = [("<", <), ("<=", <=), ("=", ==), (">=", >=), (">", >)]
-            for (place, value) in values.enumerated() {
+            for (position, value) in values.enumerated() {
                 for (sign, holds) in comparisons {
                     let text = "SELECT c FROM k.f WHERE p = 1 AND v \(sign) \(value) ALLOW FILTERING"
-                    let wanted = values.indices.filter { holds($0, place) }.map { [bytes(Int32(2 * $0))] }
-                    #expect(try await client.query(text).rows() == wanted, "\(text)")
+                    let expectedRows = values.indices.filter { holds($0, position) }.map { [bytes(Int32(2 * $0))] }
+                    #expect(try await client.query(text).rows() == expectedRows, "\(text)")
                 }
             }
         }
@@ -217,8 +217,8 @@ import Testing
                 }
                 client.send(client.executions(insert, rows.enumerated().map { [NodeFixture.int($0)] + $1 }))
                 _ = try await client.next(rows.count)
-                let wanted: [[[UInt8]?]] = rows.map { $0.map { if case .bytes(let value) = $0 { value } else { nil } } }
-                #expect(try await client.query("SELECT \(names) FROM k.w\(count) WHERE p = 1").rows() == wanted)
+                let expectedRows: [[[UInt8]?]] = rows.map { $0.map { if case .bytes(let value) = $0 { value } else { nil } } }
+                #expect(try await client.query("SELECT \(names) FROM k.w\(count) WHERE p = 1").rows() == expectedRows)
             }
         }
     }
@@ -232,11 +232,11 @@ import Testing
             }
             client.send(client.executions(try await client.prepare(NodeFixture.insert), values))
             _ = try await client.next(keys.count)
-            for (value, shardCount, wanted) in [
+            for (value, shardCount, expectedRows) in [
                 ("none", 2, []), ("early", 0, keys[..<100]), ("late", 2, keys[2_000..<2_100]),
             ] {
                 let text = "SELECT id FROM k.t WHERE v = '\(value)' LIMIT 100 ALLOW FILTERING"
-                #expect(try await client.query(text).rows() == wanted.map { [bytes(Int32($0))] })
+                #expect(try await client.query(text).rows() == expectedRows.map { [bytes(Int32($0))] })
                 let steps = try await client.query("EXPLAIN ANALYZE " + text).rows().joined()
                 #expect(
                     steps.count { String(decoding: $0 ?? [], as: UTF8.self).contains("concurrently") } == shardCount)
@@ -268,10 +268,10 @@ import Testing
             }
             let numbers: [Int32] = model.rows.values.map { Int32($0.a) }.sorted()
             let sum: Int32 = numbers.reduce(0, +)
-            let wanted: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map {
+            let expectedRows: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map {
                 bytes($0)
             }
-            #expect(try await model.pages("SELECT min(a), max(a), sum(a), avg(a) FROM k.m", size: 10) == [wanted])
+            #expect(try await model.pages("SELECT min(a), max(a), sum(a), avg(a) FROM k.m", size: 10) == [expectedRows])
         }
     }
 }

@@ -24,12 +24,12 @@ import Testing
                 "CREATE TABLE k.all (id int PRIMARY KEY, \(types.map { "v\($0) \($0)" }.joined(separator: ", ")))")
             for type in types {
                 for (id, constant) in ([RepeatedTextTests.constants[0]] + RepeatedTextTests.constants).enumerated() {
-                    let wanted = try await parsed.query("INSERT INTO k.all (id, v\(type)) VALUES (-1, \(constant))")
+                    let expected = try await parsed.query("INSERT INTO k.all (id, v\(type)) VALUES (-1, \(constant))")
                         .error
                     let found = try await repeated.query("INSERT INTO k.all (id, v\(type)) VALUES (\(id), \(constant))")
                         .error
-                    #expect(found == wanted, "\(constant) as \(type)")
-                    guard wanted == nil else { continue }
+                    #expect(found == expected, "\(constant) as \(type)")
+                    guard expected == nil else { continue }
                     let row = try await parsed.query("SELECT v\(type) FROM k.all WHERE id = -1").rows()
                     #expect(
                         try await repeated.query("SELECT v\(type) FROM k.all WHERE id = \(id)").rows() == row,

@@ -115,8 +115,8 @@ import Testing
             #expect(answer.error?.code == 0x1700)
             // Older versions do not know that error.
             let older = try await cluster.clients.start(on: cluster.node, version: .v4)
-            let told = try await older.query("INSERT INTO k.t (id, v) VALUES (2, 'a') IF NOT EXISTS")
-            #expect(told.error?.code == 0x1100)
+            let response = try await older.query("INSERT INTO k.t (id, v) VALUES (2, 'a') IF NOT EXISTS")
+            #expect(response.error?.code == 0x1100)
         }
     }
 

@@ -17,7 +17,7 @@ import Testing
 private final class Collector: @unchecked Sendable {
     private(set) var requests: [HTTPRequest] = []
 
-    final class Visitor: ConnectionHandler {
+    final class Handler: ConnectionHandler {
         private let collector: Collector
         private let parser = HTTPRequestParser()
         private var connection: (any Connection)?
@@ -45,14 +45,14 @@ private final class Collector: @unchecked Sendable {
     func spans() throws -> [String: JSONRecord] {
         var found: [String: JSONRecord] = [:]
         for request in requests {
-            var place = try JSONValue(parsing: String(decoding: request.body, as: UTF8.self))
+            var element = try JSONValue(parsing: String(decoding: request.body, as: UTF8.self))
             for name in ["resourceSpans", "scopeSpans"] {
-                guard case .array(let parts)? = try JSONRecord(place)[name], let first = parts.first else {
+                guard case .array(let parts)? = try JSONRecord(element)[name], let first = parts.first else {
                     return found
                 }
-                place = first
+                element = first
             }
-            guard case .array(let spans)? = try JSONRecord(place)["spans"] else { return found }
+            guard case .array(let spans)? = try JSONRecord(element)["spans"] else { return found }
             for span in spans {
                 let record = try JSONRecord(span)
                 found[try record.text("name")] = record
@@ -74,7 +74,7 @@ private final class Collector: @unchecked Sendable {
         let host: Host = cluster.world.makeHost(name: "collector", address: address.host).host
         _ = try cluster.world.run(on: host.loops[0]) {
             try await host.network.listen(at: address, on: [host.loops[0]], security: nil) { _ in
-                Collector.Visitor(collector)
+                Collector.Handler(collector)
             }
         }
         try cluster.start()

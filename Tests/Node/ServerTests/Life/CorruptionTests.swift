@@ -9,7 +9,7 @@ import Storage
 import Testing
 
 /// A node one of whose files has bytes that nobody wrote there.
-@Suite struct DamageTests {
+@Suite struct CorruptionTests {
     @Test(arguments: [true, false]) func aDamagedFileIsMendedFromTheOtherReplicas(isMissing: Bool) throws {
         let cluster = try SimulatedCluster(seed: 5, nodeCount: 3)
         try cluster.start()

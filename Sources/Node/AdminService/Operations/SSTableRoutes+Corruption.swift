@@ -10,7 +10,7 @@ import Storage
 extension SSTableRoutes {
     func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let parts: any SSTableRouteParts = try source.current().parts
-        let (engine, mender): (StorageEngine, RangeHealer) = (parts.engine, parts.healer)
+        let (engine, healer): (StorageEngine, RangeHealer) = (parts.engine, parts.healer)
         try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")
         try request.refuseEmpty("keyspace", "keyspaces", "table", "tables")
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
@@ -30,7 +30,7 @@ extension SSTableRoutes {
                 if operation.isStopRequested { throw CancellationError() }
                 operation.note("\(table.keyspace).\(table.name)")
                 let outcome: ScrubOutcome = try await engine.scrub(table: table.id) {
-                    await mender.healNow($0, acceptsLoss: acceptsLoss)
+                    await healer.healNow($0, acceptsLoss: acceptsLoss)
                 }
                 count += outcome.fileCount
                 corruptFiles += outcome.corrupt.map { SSTableRoutes.record($0) }
@@ -49,7 +49,7 @@ extension SSTableRoutes {
 
     /// Reports what a scrub recovered from an SSTable, and what was lost.
     private static func record(_ found: ScrubOutcome.Finding) -> JSONValue {
-        let fate: (name: String, reason: String?) =
+        let outcome: (name: String, reason: String?) =
             switch found.fate {
             case .nothingLost: ("nothing_lost", nil)
             case .healed: ("mended", nil)
@@ -60,8 +60,8 @@ extension SSTableRoutes {
             }
         return .object(
             members(of: found.file) + [
-                .init(name: "outcome", value: .string(fate.name)),
-                .init(name: "waits_for", value: .optional(fate.reason)),
+                .init(name: "outcome", value: .string(outcome.name)),
+                .init(name: "waits_for", value: .optional(outcome.reason)),
                 .init(name: "saved_partitions", value: .integer(found.savedPartitionCount)),
                 .init(name: "saved_rows", value: .integer(found.savedRowCount)),
             ])
@@ -85,7 +85,7 @@ extension SSTableRoutes {
     func corruptionStatus() async throws(AdminFailure) -> JSONValue {
         let parts: any SSTableRouteParts = try source.current().parts
         let engine: StorageEngine = parts.engine
-        let patrol: ScrubProgress = try await withAdminFailure { try await engine.scrubProgress() }
+        let scrubProgress: ScrubProgress = try await withAdminFailure { try await engine.scrubProgress() }
         let corruptFiles: [JSONValue] = engine.health.setAside.map { file in
             let state: String = file.lost == nil ? "being_read" : (file.lost?.isEmpty == true ? "whole" : "incomplete")
             return .object(
@@ -95,10 +95,10 @@ extension SSTableRoutes {
                 ])
         }
         return .record([
-            "window_seconds": .integer(Int(patrol.windowSeconds)), "read_bytes": .integer(patrol.doneByteCount),
-            "bytes": .integer(patrol.byteCount),
-            "all_read_since_ms": .optional(patrol.readSinceMicroseconds.map { Int($0 / 1_000) }),
-            "found": .integer(patrol.corruptionCount), "whole_again": .integer(engine.health.healedCount),
+            "window_seconds": .integer(Int(scrubProgress.windowSeconds)), "read_bytes": .integer(scrubProgress.doneByteCount),
+            "bytes": .integer(scrubProgress.byteCount),
+            "all_read_since_ms": .optional(scrubProgress.readSinceMicroseconds.map { Int($0 / 1_000) }),
+            "found": .integer(scrubProgress.corruptionCount), "whole_again": .integer(engine.health.healedCount),
             "damaged": .array(corruptFiles),
         ])
     }

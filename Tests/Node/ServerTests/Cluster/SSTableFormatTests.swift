@@ -7,7 +7,7 @@ import Simulation
 import Testing
 
 /// In which form nodes write SSTables: one that every node of the cluster, and the release before, can read.
-@Suite struct FileFormTests {
+@Suite struct SSTableFormatTests {
     /// The forms of the files of a node, as their last bytes say.
     private static func forms(_ cluster: SimulatedCluster) -> Set<UInt8> {
         let disk: SimulatedDisk = cluster.nodes[0].machine.disk
@@ -33,33 +33,33 @@ import Testing
         cluster.nodes[0].configuration.formats = FormatVersion(rawValue: FormatVersion.packedFiles.rawValue - 1)
         try cluster.start()
         try cluster.run { cluster in
-            try await FileFormTests.write(
+            try await SSTableFormatTests.write(
                 [
                     "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
                     "CREATE TABLE k.t (id int PRIMARY KEY)", "INSERT INTO k.t (id) VALUES (1)",
                 ], cluster)
-            #expect(FileFormTests.forms(cluster) == [1])
+            #expect(SSTableFormatTests.forms(cluster) == [1])
             await cluster.nodes[0].stop()
             cluster.nodes[0].configuration.formats = .newest
             try await cluster.nodes[0].restart()
-            try await FileFormTests.write(["INSERT INTO k.t (id) VALUES (2)"], cluster)
-            #expect(FileFormTests.forms(cluster) == [1])
+            try await SSTableFormatTests.write(["INSERT INTO k.t (id) VALUES (2)"], cluster)
+            #expect(SSTableFormatTests.forms(cluster) == [1])
         }
         try cluster.run { cluster in
             try await cluster.waitUntil("the formats are upgraded", within: 90) {
                 cluster.nodes[0].running?.parts.metadata.current?.formats == .newest
             }
             try await cluster.waitUntilMembersAgree()
-            try await FileFormTests.write(["INSERT INTO k.t (id) VALUES (3)"], cluster)
-            #expect(FileFormTests.forms(cluster) == [1, 2])
-            try await FileFormTests.work("/upgradesstables", cluster)
+            try await SSTableFormatTests.write(["INSERT INTO k.t (id) VALUES (3)"], cluster)
+            #expect(SSTableFormatTests.forms(cluster) == [1, 2])
+            try await SSTableFormatTests.work("/upgradesstables", cluster)
             let connection = try await cluster.clients.connect(to: cluster.nodes[0])
             #expect(try await connection.query("SELECT * FROM k.t").rows.count == 3)
         }
         // Files that nobody reads any more go a little later.
         try cluster.run { cluster in
             try await cluster.waitUntil("only files of the new form are left", within: 5) {
-                FileFormTests.forms(cluster) == [2]
+                SSTableFormatTests.forms(cluster) == [2]
             }
         }
     }

@@ -7,7 +7,7 @@ import Simulation
 import Testing
 
 /// Rights that change while clients are connected.
-@Suite struct RightsInSessionsTests {
+@Suite struct SessionPermissionTests {
     private static let read = "GRANT SELECT ON k.t TO ann"
     private static let write = "GRANT MODIFY ON k.t TO ann"
 
@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test func arightThatIsTakenAwayIsGoneForStatementsThatWerePreparedBefore() throws {
-        let cluster = try AccessFixture.started(AccessFixture.person("ann"), Self.read, Self.write)
+        let cluster = try AccessFixture.started(AccessFixture.createRole("ann"), Self.read, Self.write)
         try cluster.run { cluster in
             let root = try await cluster.logIn("cassandra")
             let ann = try await cluster.logIn("ann")
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test func aTextThatOthersHaveRepeatedTakesItsRights() throws {
-        try AccessFixture.started(AccessFixture.person("ann")).run { cluster in
+        try AccessFixture.started(AccessFixture.createRole("ann")).run { cluster in
             let ann = try await cluster.logIn("ann")
             for key in 0..<4 {
                 let root = try await cluster.logIn("cassandra")
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test func eachStatementOfABatchTakesItsRights() throws {
-        let cluster = try AccessFixture.started(AccessFixture.person("ann"), Self.write)
+        let cluster = try AccessFixture.started(AccessFixture.createRole("ann"), Self.write)
         try cluster.run { cluster in
             let ann = try await cluster.logIn("ann")
             let allowed = Driver.BatchStatement("INSERT INTO k.t (id, v) VALUES (1, 'x')")
@@ -85,7 +85,7 @@ import Testing
 
     @Test func whatSomebodyMakesIsHisAndItsRightsGoWithIt() throws {
         let cluster = try AccessFixture.started(
-            AccessFixture.person("ann"), AccessFixture.person("bob"), "GRANT CREATE ON KEYSPACE k TO ann",
+            AccessFixture.createRole("ann"), AccessFixture.createRole("bob"), "GRANT CREATE ON KEYSPACE k TO ann",
             "GRANT CREATE ON ALL KEYSPACES TO bob")
         try cluster.run { cluster in
             let root = try await cluster.logIn("cassandra")
@@ -128,7 +128,7 @@ import Testing
         for text in ends {
             let cluster = try AccessFixture.started(
                 settings: ["commitlog_sync": "group", "commitlog_sync_group_window": "500ms"],
-                AccessFixture.person("ann"), AccessFixture.person("bob"), Self.write)
+                AccessFixture.createRole("ann"), AccessFixture.createRole("bob"), Self.write)
             try cluster.run { cluster in
                 let root = try await cluster.logIn("cassandra")
                 let bob = try await cluster.logIn("bob")
@@ -154,7 +154,7 @@ import Testing
     }
 
     @Test func whoeverTakesHisOwnLoginAwayHearsOfIt() throws {
-        let cluster = try AccessFixture.started(AccessFixture.person("boss"), "ALTER ROLE boss WITH SUPERUSER = true")
+        let cluster = try AccessFixture.started(AccessFixture.createRole("boss"), "ALTER ROLE boss WITH SUPERUSER = true")
         try cluster.run { cluster in
             let boss = try await cluster.clients.open(to: cluster.node, version: .v4)
             _ = try await boss.logIn("boss")
