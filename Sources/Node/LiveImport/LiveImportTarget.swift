@@ -23,7 +23,7 @@ package final class LiveImportTarget: ImportTarget {
         let hold: ImportHold
         let startMicroseconds: Int64
         /// Truncations with a greater stamp started after the import.
-        let truncation: Int64
+        let truncationCutoff: Int64
     }
 
     private let tableImports: Mutex<[TableImport]> = Mutex([])
@@ -79,8 +79,8 @@ package final class LiveImportTarget: ImportTarget {
             return
         }
         let start: Int64 = parts.coordination.parts.clock.next()
-        let truncation: Int64 = max(start, parts.coordination.parts.truncations.newest)
-        // A table that was just created, as by a concurrent import, is in the schema before storage has it.
+        let truncationCutoff: Int64 = max(start, parts.coordination.parts.truncations.newest)
+        // A new table appears in the schema before the storage engine opens it.
         let isApplied: Bool = await parts.coordination.parts.applied.wait(
             for: try schema().epoch, within: .milliseconds(LiveImportTarget.timeoutMilliseconds),
             on: parts.host.loops[0])
@@ -94,7 +94,7 @@ package final class LiveImportTarget: ImportTarget {
         let hold: ImportHold = parts.importHold(of: table)
         try await hold.begin()
         tableImports.withLock {
-            $0.append(TableImport(ingest: ingest, hold: hold, startMicroseconds: start, truncation: truncation))
+            $0.append(TableImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
         }
     }
 
@@ -103,17 +103,17 @@ package final class LiveImportTarget: ImportTarget {
         for table in tableImports.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
     }
 
-    /// Dates rows at the start of the import, so that replicas reject them after any later truncation. Such a
-    /// truncation has removed the imported tombstones that cover them.
+    /// Returns a ticket with the import's start time, so that replicas reject the rows after any later truncation.
+    /// Such a truncation has removed the imported tombstones that cover them.
     ///
     /// - Throws: if the table has been truncated or dropped on this node since then.
     private func ticket(for table: UUID) async throws -> WriteTicket {
         let found: TableImport? = tableImports.withLock { $0.first { $0.ingest.tableID == table } }
         try await (found?.ingest.check() ?? .dropped).requireLive()
         let truncations: TruncationTimes = parts.coordination.parts.truncations
-        let limit: Int64 = found?.truncation ?? 0
-        if truncations.begun(table) > limit { try TableIngest.Outcome.truncated.requireLive() }
-        return WriteTicket(.import, truncation: min(limit, truncations.newest), madeAt: found?.startMicroseconds)
+        let truncationCutoff: Int64 = found?.truncationCutoff ?? 0
+        if truncations.begun(table) > truncationCutoff { try TableIngest.Outcome.truncated.requireLive() }
+        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), madeAt: found?.startMicroseconds)
     }
 
     package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
@@ -139,7 +139,7 @@ package final class LiveImportTarget: ImportTarget {
     private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
         let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
         var waiting: [PartitionWrite] = all
-        var pause: Duration = LiveImportTarget.initialBackoff
+        var backoff: Duration = LiveImportTarget.initialBackoff
         for attempt in 1...LiveImportTarget.attemptCount {
             let ticket: WriteTicket = try await ticket(for: table)
             var failures: [CoordinationFailure?]
@@ -156,8 +156,8 @@ package final class LiveImportTarget: ImportTarget {
                 throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })
             }
             waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
-            try await parts.host.time.sleep(for: pause)
-            pause = pause * 2
+            try await parts.host.time.sleep(for: backoff)
+            backoff = backoff * 2
         }
     }
 

@@ -22,21 +22,21 @@ struct BackupRoutes: Sendable {
 
     var routes: [AdminRoute] {
         [
-            statement(.get, "") { .list(in: try $0.text(.destination)) },
-            statement(.post, "/create") { .backup(try $0.scope(), to: try $0.text(.destination)) },
+            statement(.get, "") { .list(in: try $0.required(.destination)) },
+            statement(.post, "/create") { .backup(try $0.scope(), to: try $0.required(.destination)) },
             statement(.post, "/restore") { try $0.restore() },
-            statement(.post, "/verify") { .verify(id: $0.optional(.id), in: try $0.text(.destination)) },
-            statement(.post, "/drop") { .drop(id: try $0.text(.id), in: try $0.text(.destination)) },
+            statement(.post, "/verify") { .verify(id: $0.optional(.id), in: try $0.required(.destination)) },
+            statement(.post, "/drop") { .drop(id: try $0.required(.id), in: try $0.required(.destination)) },
             statement(.get, "/jobs") { _ in .listJobs },
-            statement(.post, "/jobs/cancel") { .cancelJob(id: try $0.text(.id)) },
+            statement(.post, "/jobs/cancel") { .cancelJob(id: try $0.required(.id)) },
             statement(.get, "/schedules") { _ in .listSchedules },
             statement(.post, "/schedules/create") {
                 .createSchedule(
-                    name: try $0.text(.name), try $0.scope(), to: try $0.text(.destination),
+                    name: try $0.required(.name), try $0.scope(), to: try $0.required(.destination),
                     ifNotExists: try $0.flag(.ifNotExists))
             },
             statement(.post, "/schedules/drop") {
-                .dropSchedule(name: try $0.text(.name), ifExists: try $0.flag(.ifExists))
+                .dropSchedule(name: try $0.required(.name), ifExists: try $0.flag(.ifExists))
             },
             route(.get, "/overview/backups") { _, service, principal in .json(try await overview(service, principal)) },
         ]
@@ -44,10 +44,10 @@ struct BackupRoutes: Sendable {
 
     private func statement(
         _ method: AdminRoute.Method, _ path: String,
-        _ read: @escaping @Sendable (inout BackupQuery) throws -> BackupStatement.Action
+        _ read: @escaping @Sendable (inout BackupArguments) throws -> BackupStatement.Action
     ) -> AdminRoute {
         route(method, "/backups" + path) { request, service, principal in
-            var query: BackupQuery = try BackupQuery(request)
+            var query: BackupArguments = try BackupArguments(request)
             let waits: Bool = try query.flag(.wait, default: true)
             let plan: BackupPlan = try BackupPlan(
                 BackupStatement(try read(&query), options: try query.options()), keyspace: nil)

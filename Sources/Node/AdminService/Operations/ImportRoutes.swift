@@ -87,7 +87,7 @@ struct ImportRoutes: Sendable {
 
     /// A drain ends continuous archiving, so AS OF would not know of a later import.
     private func requireOpenArchive(_ parts: any ImportParts) async throws(AdminFailure) {
-        if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseIfDraining() }
+        if await !parts.backups.archiveStatuses().isEmpty { try draining.requireNotDraining() }
     }
 
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.

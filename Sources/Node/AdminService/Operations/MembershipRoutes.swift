@@ -80,7 +80,7 @@ struct MembershipRoutes: Sendable {
                     throw .invalid(
                         "To abort this change, ALTER KEYSPACE \(target.keyspace) back to its previous replication.")
                 }
-                try self.draining.refuseIfDraining()
+                try self.draining.requireNotDraining()
                 return self.operations.begin("abort") { _ in
                     try await ring.abort(change.id)
                     guard try await ring.end(of: change.id) == .aborted else {
@@ -212,7 +212,7 @@ struct MembershipRoutes: Sendable {
         _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
         let parts: any MembershipParts = try source.current().parts
-        try draining.refuseIfDraining()
+        try draining.requireNotDraining()
         return operations.begin(name) { operation in
             let ring: RingOperations = parts.ring
             operation.whenStopped { try await MembershipRoutes.abort(operation.id, ring) }

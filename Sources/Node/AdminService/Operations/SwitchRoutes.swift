@@ -71,7 +71,7 @@ struct SwitchRoutes: Sendable {
     /// Returns the node's components. Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchParts {
         let parts: any SwitchParts = try source.current().parts
-        try draining.refuseIfDraining()
+        try draining.requireNotDraining()
         return parts
     }
 

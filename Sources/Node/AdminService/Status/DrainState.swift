@@ -21,7 +21,7 @@ final class DrainState: Sendable {
     }
 
     /// Once a drain has started, rejects work that needs clients or peers.
-    func refuseIfDraining() throws(AdminFailure) {
+    func requireNotDraining() throws(AdminFailure) {
         if phase != nil { throw .unavailable("The node is drained: restart it to serve requests again.") }
     }
 

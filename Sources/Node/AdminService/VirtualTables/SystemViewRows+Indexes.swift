@@ -17,23 +17,23 @@ extension SystemViewRows {
             let states: [String: IndexState] = try await withAdminFailure {
                 try await engine.indexStates(table: table.id)
             }
-            for found in indexes where all || found.index.family == .attached {
-                let state: IndexState = states[found.index.name] ?? IndexState()
-                let type: CQLType = found.column.type
+            for columnIndex in indexes where all || columnIndex.index.family == .attached {
+                let state: IndexState = states[columnIndex.index.name] ?? IndexState()
+                let type: CQLType = columnIndex.column.type
                 var row: NodeStateTables.Row = [
-                    "keyspace_name": .text(table.keyspace), "index_name": .text(found.index.name),
-                    "table_name": .text(table.name), "column_name": .text(found.column.name),
+                    "keyspace_name": .text(table.keyspace), "index_name": .text(columnIndex.index.name),
+                    "table_name": .text(table.name), "column_name": .text(columnIndex.column.name),
                     "is_building": .boolean(state.missingFileCount > 0),
                 ]
                 if all {
-                    row["kind"] = .text(found.index.family.displayName)
+                    row["kind"] = .text(columnIndex.index.family.displayName)
                     row["entry_count"] = .bigint(state.entryCount)
                     row["files"] = .int(state.fileCount)
                     row["size_bytes"] = .bigint(state.byteCount)
                     row["missing_files"] = .int(state.missingFileCount)
                     row["missing_bytes"] = .bigint(state.missingByteCount)
                 } else {
-                    let options: [String] = found.index.options.sorted { $0.key < $1.key }.map {
+                    let options: [String] = columnIndex.index.options.sorted { $0.key < $1.key }.map {
                         "\($0.key)=\($0.value)"
                     }
                     row["analyzer"] = .text(options.isEmpty ? "NoOpAnalyzer" : options.joined(separator: ", "))

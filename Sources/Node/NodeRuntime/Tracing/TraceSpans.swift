@@ -11,6 +11,8 @@ import Query
 struct TraceSpans: Sendable {
     let hostID: UUID
     let entropy: any Entropy
+    private static let spanKindServer: Int = 2
+    private static let statusCodeError: Int = 2
 
     /// Builds an ExportTraceServiceRequest (opentelemetry-proto).
     func message(of traces: [CompletedTrace]) -> JSONValue {
@@ -26,17 +28,17 @@ struct TraceSpans: Sendable {
     }
 
     private func spans(of trace: CompletedTrace) -> [JSONValue] {
-        let traceID: String = trace.request.parent?.traceID ?? Self.digits(trace.id.high) + Self.digits(trace.id.low)
-        let own: String = makeID()
+        let traceID: String = trace.request.parent?.traceID ?? Self.hexString(trace.id.high) + Self.hexString(trace.id.low)
+        let coordinatorSpanID: String = makeID()
         let state: String? = trace.request.parent?.state
         var byNode: [SocketAddress: [TraceEvent]] = [:]
         for event in trace.events { byNode[event.source, default: []].append(event) }
         let query: String = trace.request.parameters.first { $0.0 == "query" }?.1 ?? ""
-        let shape: String = StatementShape.of(query)
+        let redactedQuery: String = StatementShape.of(query)
         var attributes: [JSONValue] = [
             Self.attribute("db.system.name", "cassandra"), Self.attribute("server.address", trace.source.hostText),
         ]
-        if !shape.isEmpty { attributes.append(Self.attribute("db.query.text", shape)) }
+        if !redactedQuery.isEmpty { attributes.append(Self.attribute("db.query.text", redactedQuery)) }
         for (name, value) in trace.request.parameters where name == "consistency_level" {
             attributes.append(Self.attribute("cassandra.consistency.level", value.lowercased()))
         }
@@ -44,34 +46,34 @@ struct TraceSpans: Sendable {
             let digits = String(code)
             attributes += [Self.attribute("db.response.status_code", digits), Self.attribute("error.type", digits)]
         }
-        let verb: Substring = shape.prefix { $0 != " " }
-        let first: JSONValue = Self.span(
-            Identity(trace: traceID, span: own, parent: trace.request.parent?.spanID, state: state),
-            name: verb.isEmpty ? trace.request.request : verb.uppercased(), kind: 2,
+        let verb: Substring = redactedQuery.prefix { $0 != " " }
+        let coordinatorSpan: JSONValue = Self.span(
+            SpanContext(trace: traceID, span: coordinatorSpanID, parent: trace.request.parent?.spanID, state: state),
+            name: verb.isEmpty ? trace.request.request : verb.uppercased(), kind: Self.spanKindServer,
             from: trace.startedMicroseconds, to: trace.startedMicroseconds + trace.durationMicroseconds, attributes,
             byNode[trace.source] ?? [], isFailure: trace.request.errorCode != nil)
-        let others: [JSONValue] = byNode.filter { $0.key != trace.source }.sorted { "\($0.key)" < "\($1.key)" }.map {
+        let replicaSpans: [JSONValue] = byNode.filter { $0.key != trace.source }.sorted { "\($0.key)" < "\($1.key)" }.map {
             node, events in
             let times: [Int64] = events.map(\.wallMicroseconds)
             return Self.span(
-                Identity(trace: traceID, span: makeID(), parent: own, state: state), name: "replica \(node.hostText)",
-                kind: 2,
+                SpanContext(trace: traceID, span: makeID(), parent: coordinatorSpanID, state: state), name: "replica \(node.hostText)",
+                kind: Self.spanKindServer,
                 from: times.min() ?? 0, to: times.max() ?? 0, [Self.attribute("server.address", node.hostText)], events)
         }
-        return [first] + others
+        return [coordinatorSpan] + replicaSpans
     }
 
     /// The IDs of a span, in hexadecimal.
-    private struct Identity {
+    private struct SpanContext {
         let trace: String
         let span: String
         let parent: String?
         let state: String?
     }
 
-    private func makeID() -> String { Self.digits(max(1, entropy.next())) }
+    private func makeID() -> String { Self.hexString(max(1, entropy.next())) }
 
-    private static func digits(_ number: UInt64) -> String {
+    private static func hexString(_ number: UInt64) -> String {
         let text = String(number, radix: 16)
         return String(repeating: "0", count: 16 - text.count) + text
     }
@@ -90,15 +92,15 @@ struct TraceSpans: Sendable {
     private static func time(_ microseconds: Int64) -> JSONValue { .string("\(microseconds)000") }
 
     private static func span(
-        _ identity: Identity, name: String, kind: Int, from start: Int64, to end: Int64, _ attributes: [JSONValue],
+        _ context: SpanContext, name: String, kind: Int, from start: Int64, to end: Int64, _ attributes: [JSONValue],
         _ events: [TraceEvent], isFailure: Bool = false
     ) -> JSONValue {
         var members: [JSONValue.Member] = [
-            .init(name: "traceId", value: .string(identity.trace)),
-            .init(name: "spanId", value: .string(identity.span)),
+            .init(name: "traceId", value: .string(context.trace)),
+            .init(name: "spanId", value: .string(context.span)),
         ]
-        if let parent = identity.parent { members.append(.init(name: "parentSpanId", value: .string(parent))) }
-        if let state = identity.state { members.append(.init(name: "traceState", value: .string(state))) }
+        if let parent = context.parent { members.append(.init(name: "parentSpanId", value: .string(parent))) }
+        if let state = context.state { members.append(.init(name: "traceState", value: .string(state))) }
         members += [
             .init(name: "name", value: .string(name)), .init(name: "kind", value: .integer(kind)),
             .init(name: "startTimeUnixNano", value: time(start)), .init(name: "endTimeUnixNano", value: time(end)),
@@ -113,7 +115,7 @@ struct TraceSpans: Sendable {
                         ])
                     })),
         ]
-        if isFailure { members.append(.init(name: "status", value: .record(["code": .integer(2)]))) }
+        if isFailure { members.append(.init(name: "status", value: .record(["code": .integer(statusCodeError)]))) }
         return .object(members)
     }
 }

@@ -6,7 +6,7 @@ import NodeRuntime
 
 /// Parses the query of an admin request as a backup statement. Unconsumed parameters become its options, so none is
 /// ignored.
-struct BackupQuery {
+struct BackupArguments {
     private var rest: [HTTPRequest.Parameter]
 
     init(_ request: HTTPRequest) throws(AdminFailure) {
@@ -23,7 +23,7 @@ struct BackupQuery {
         return rest.remove(at: index).value
     }
 
-    mutating func text(_ name: BackupParameter) throws(AdminFailure) -> String {
+    mutating func required(_ name: BackupParameter) throws(AdminFailure) -> String {
         guard let value = optional(name) else { throw .invalid("The parameter \(name.rawValue) is required.") }
         return value
     }
@@ -54,7 +54,7 @@ struct BackupQuery {
             target = .table(QualifiedName(keyspace: keyspace, name: name ?? old.name))
         default: throw .invalid("Only a table can be restored as a table, and the cluster cannot be renamed.")
         }
-        return .restore(source, from: try text(.destination), target: target, asOf: optional(.asOf))
+        return .restore(source, from: try required(.destination), target: target, asOf: optional(.asOf))
     }
 
     func options() throws(AdminFailure) -> [Property] {
