@@ -181,17 +181,17 @@ package struct FolderSearch {
             guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: inner) }) == .directory else {
                 continue
             }
-            var isAside: Bool = FolderSearch.archiveNames.contains(name)
-            if isAside, folder.isEmpty, try await isKeyspace(inner) { isAside = false }
+            var isArchive: Bool = FolderSearch.archiveNames.contains(name)
+            if isArchive, folder.isEmpty, try await isKeyspace(inner) { isArchive = false }
             // Incremental backups that were copied next to a snapshot belong to it.
             if name == "backups", folder.isEmpty, CassandraFolderName(path) == nil,
                 !names.contains("layout"), !names.contains("snapshots")
             {
-                isAside = false
+                isArchive = false
             }
             if holdsSnapshots {
                 snapshots.append(inner)
-            } else if isAside {
+            } else if isArchive {
                 let kept: [String] = try await onDisk { () throws(DiskError) in try await disk.list(inner) }
                 snapshots += kept.map { "\(inner)/\($0)" }
                 let isBesideLive: Bool =

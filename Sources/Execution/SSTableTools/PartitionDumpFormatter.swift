@@ -95,8 +95,8 @@ package struct PartitionDumpFormatter {
             text += ",\"clustering\":[\(try self.clustering(&keys, written).joined(separator: ","))]"
         }
         if let marker = reader.marker {
-            let life: String = marker.isExpiring ? expiry(marker.ttl, marker.expiresSeconds) : ""
-            text += ",\"liveness_info\":{\"tstamp\":\"\(marker.timestamp)\"\(life)}"
+            let expiryText: String = marker.isExpiring ? expiry(marker.ttl, marker.expiresSeconds) : ""
+            text += ",\"liveness_info\":{\"tstamp\":\"\(marker.timestamp)\"\(expiryText)}"
         }
         text += PartitionDumpFormatter.deletion(reader.deletion) + ",\"cells\":["
         var texts: [String] = []

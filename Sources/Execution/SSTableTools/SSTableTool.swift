@@ -99,7 +99,7 @@ package struct SSTableTool: Sendable {
     private func verify(_ file: TableFile, _ table: FolderTable) async throws -> String {
         switch file {
         case .martlet(let own):
-            if let flaw = own.toleratedCorruption { throw flaw }
+            if let corruption = own.toleratedCorruption { throw corruption }
             try await own.verify()
             return "good, \(own.statistics.partitionCount) partitions, \(own.statistics.rowCount) rows"
         case .cassandra(let cassandra):

@@ -45,7 +45,7 @@ package struct SchemaText {
         self.path = path
         let layout: String? = ViewStatementText.layout(inSnapshot: text)
         self.isViewLayout = layout != nil
-        for type in columnTypes { learn(type) }
+        for type in columnTypes { registerUserTypes(type) }
         // The last statement may have no semicolon.
         let (pieces, remainder) = StatementSplitter.split(
             SnapshotStatement.spellingEmptyType(in: layout ?? text) + "\n;")
@@ -93,8 +93,8 @@ package struct SchemaText {
         }
     }
 
-    private mutating func learn(_ type: CQLType) {
-        for part in type.parts { learn(part) }
+    private mutating func registerUserTypes(_ type: CQLType) {
+        for part in type.parts { registerUserTypes(part) }
         guard case .userDefined(let found, _) = type else { return }
         if found.fieldNames.count > knownTypes[found.name]?.fieldNames.count ?? 0 { knownTypes[found.name] = found }
     }

@@ -19,9 +19,9 @@ package enum SnapshotColumns {
         let columns: [ColumnDefinition] = table.statics + table.regulars
         for column in declared.statics + declared.regulars {
             let isDropped: Bool = table.droppedColumns.contains { $0.name == column.name }
-            let isThere: Bool = columns.contains { $0.name == column.name && (!hasIDs || $0.id == column.id) }
+            let exists: Bool = columns.contains { $0.name == column.name && (!hasIDs || $0.id == column.id) }
             let isTaken: Bool = hasIDs && columns.contains { $0.id == column.id && $0.name != column.name }
-            if isThere || isDropped && !isTaken { continue }
+            if exists || isDropped && !isTaken { continue }
             throw SSTableToolError(
                 "The snapshot in \(folder.path) has the column \(column.name), which \(table.keyspace).\(table.name) lacks or "
                     + "has added in another order. Drop the table, and create it from the snapshot's schema.cql.")
@@ -112,9 +112,9 @@ package enum SnapshotColumns {
     /// Fields are stored by position. They may have been renamed, but not reordered.
     private static func hasReorderedFields(_ type: CQLType, _ other: CQLType) -> Bool {
         if zip(type.parts, other.parts).contains(where: hasReorderedFields) { return true }
-        guard case .userDefined(let own, _) = type, case .userDefined(let theirs, _) = other else { return false }
-        return zip(own.fieldNames, theirs.fieldNames).contains {
-            $0 != $1 && theirs.fieldNames.contains($0) && own.fieldNames.contains($1)
+        guard case .userDefined(let own, _) = type, case .userDefined(let otherType, _) = other else { return false }
+        return zip(own.fieldNames, otherType.fieldNames).contains {
+            $0 != $1 && otherType.fieldNames.contains($0) && own.fieldNames.contains($1)
         }
     }
 }

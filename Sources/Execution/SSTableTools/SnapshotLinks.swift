@@ -47,7 +47,7 @@ package struct SnapshotLinks: Sendable {
             if let name = parts.dropFirst(root.count).first { reserved.insert(String(name)) }
         }
         var keyspaceFolders: [String: String] = [:]
-        var begun: [(directory: String, contents: LinkedSnapshot)] = []
+        var started: [(directory: String, contents: LinkedSnapshot)] = []
         // Directories shorten long table names, so they are found by ID.
         var stored: [UUID: Record] = [:]
         for name in try await disk.entries(of: "\(dataDirectory)/snapshots/\(tag)") {
@@ -66,9 +66,9 @@ package struct SnapshotLinks: Sendable {
             let source: String = "\(dataDirectory)/\(record.snapshotPath)"
             let contents = try await LinkedSnapshot(
                 of: source, isIncomplete: incomplete.contains(table.id), on: disk)
-            begun.append((try await begin(record, contents), contents))
+            started.append((try await begin(record, contents), contents))
         }
-        for (directory, contents) in begun {
+        for (directory, contents) in started {
             for file in contents.files {
                 try await pause()
                 try await disk.link(file.path, to: "\(directory)/\(file.name)")

@@ -93,7 +93,7 @@ package struct TableImport: Sendable {
 
     private func importFolders(_ folders: [SSTableFolder]) async throws -> [Outcome] {
         var outcomes: [Outcome] = []
-        var begun: [String: UUID] = [:]
+        var startedTableIDs: [String: UUID] = [:]
         for folder in folders {
             if Snapshot.isChangeLog(folder: folder.path) {
                 outcomes.append(TableImport.skippedLog(in: folder))
@@ -115,7 +115,7 @@ package struct TableImport: Sendable {
                             + "table. Create the view if it does not exist."
                     } else {
                         if targetTable == nil { try requireMatch(of: table, with: folder, among: folders) }
-                        try await importTable(table, in: folder, &outcome, &begun)
+                        try await importTable(table, in: folder, &outcome, &startedTableIDs)
                     }
                 } catch let stop as CancellationError {
                     throw stop
@@ -145,9 +145,9 @@ package struct TableImport: Sendable {
             on: disk)
     }
 
-    /// - Parameter begun: the IDs of the tables that earlier directories were imported into, by name.
+    /// - Parameter startedTableIDs: the IDs of the tables that earlier directories were imported into, by name.
     private func importTable(
-        _ found: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ begun: inout [String: UUID]
+        _ found: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ startedTableIDs: inout [String: UUID]
     ) async throws {
         let name = "\(found.definition.keyspace).\(found.definition.name)"
         outcome.table = targetTable.map { "\($0.keyspace).\($0.name)" } ?? name
@@ -157,23 +157,23 @@ package struct TableImport: Sendable {
             )
         }
         // A table that was dropped after an earlier directory was imported must not be recreated by this one.
-        if let earlier = begun[name] { try await target.begin(earlier) }
+        if let earlier = startedTableIDs[name] { try await target.begin(earlier) }
         var table: TableDefinition = try targetTable ?? existingTable(found) ?? found.definition
-        let isThere: Bool = try targetTable != nil || existingTable(found) != nil
-        if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
-        if isThere { try SnapshotColumns.requireFieldOrder(of: found, in: table) }
+        let exists: Bool = try targetTable != nil || existingTable(found) != nil
+        if exists { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
+        if exists { try SnapshotColumns.requireFieldOrder(of: found, in: table) }
         if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
-        if isThere { try await target.begin(table.id) } else { try checkCanBeCreated(found) }
+        if exists { try await target.begin(table.id) } else { try checkCanBeCreated(found) }
         progress.note("\(outcome.table ?? name) from \(folder.path)")
         if verifies {
             for file in found.files { try await read(file, table, found) { _ in } }
         }
-        if !isThere {
+        if !exists {
             outcome.warning = try await create(found, named: name, from: folder)
-            guard let made = try existingTable(found) else {
+            guard let created = try existingTable(found) else {
                 throw SSTableToolError("The table \(name) was dropped during the import.")
             }
-            table = made
+            table = created
             // The new table uses the user-defined types that the keyspace already had.
             try await SnapshotColumns.require(of: folder, in: table, on: disk)
             try SnapshotColumns.requireFieldOrder(of: found, in: table)
@@ -181,7 +181,7 @@ package struct TableImport: Sendable {
             if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
             try await target.begin(table.id)
         }
-        begun[name] = table.id
+        startedTableIDs[name] = table.id
         // Import the newest first, so that no reader sees a row before the tombstone that deletes it.
         for file in found.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
             try await write(file, table, found, &outcome)
@@ -233,12 +233,12 @@ package struct TableImport: Sendable {
         }
         // The names differ only if the file has a single table, which then applies to every directory.
         let isRenamed: Bool = folderName.table != table.name
-        let merges: Bool = folders.contains {
+        let combinesTables: Bool = folders.contains {
             guard $0.schemaPath == path, let other = CassandraFolderName($0.path) else { return false }
             return other.table == folderName.table
                 ? other.keyspace != folderName.keyspace && other.id != folderName.id : isRenamed
         }
-        guard merges || isRenamed && found.mayBeView else { return }
+        guard combinesTables || isRenamed && found.mayBeView else { return }
         throw SSTableToolError(
             "\(path) does not create the table \(keyspace).\(folderName.table). Move its directory away if it is a materialized "
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")

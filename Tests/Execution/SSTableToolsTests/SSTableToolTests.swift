@@ -36,10 +36,10 @@ import Testing
             let lines: [JSONValue] = try shown.output.split(separator: "\n").map { try JSONValue(parsing: String($0)) }
             let expected: [JSONValue] = try Samples.lines(path)
             #expect(lines.count == expected.count && !lines.isEmpty)
-            for (line, wanted) in zip(lines, expected) {
-                #expect(line["partition"] == wanted["partition"]?.withoutPlaces)
+            for (line, expectedLine) in zip(lines, expected) {
+                #expect(line["partition"] == expectedLine["partition"]?.withoutPositions)
                 let rows: Set<JSONValue> = Set(line["rows"]?.elements ?? [])
-                #expect(rows == Set(wanted["rows"]?.elements.map(\.withoutPlaces) ?? []))
+                #expect(rows == Set(expectedLine["rows"]?.elements.map(\.withoutPositions) ?? []))
             }
         }
     }
@@ -72,10 +72,10 @@ import Testing
             in: try await FolderSearch.folders([folder], on: disk)[0], schema: schema, on: disk)
         let writer = try await SSTableWriter.create(
             in: "/own", disk: disk, options: .init(table: events, generation: 7, expectedPartitionCount: 10))
-        var wanted = MergedTable(events)
+        var expectedLine = MergedTable(events)
         let source = try await found[0].files[0].source(events)
         while let piece = try await source.next() {
-            try wanted.apply(piece.bytes)
+            try expectedLine.apply(piece.bytes)
             try writer.add(piece.bytes)
         }
         _ = try await writer.finish()
@@ -86,7 +86,7 @@ import Testing
             try await FolderSearch.folders(["/own"], on: disk))
         #expect(outcomes.map(\.failure) == [nil] && outcomes[0].counts.tombstones > 0)
         let rows = try #require(cluster.contents(of: "moved.events")).rows(now: SampleTests.now)
-        #expect(rows == (try wanted.rows(now: SampleTests.now)) && !rows.isEmpty)
+        #expect(rows == (try expectedLine.rows(now: SampleTests.now)) && !rows.isEmpty)
     }
 }
 
@@ -122,5 +122,5 @@ extension JSONValue {
     }
 
     /// Without where in the file it is.
-    fileprivate var withoutPlaces: JSONValue { .object(members.filter { $0.name != "position" }) }
+    fileprivate var withoutPositions: JSONValue { .object(members.filter { $0.name != "position" }) }
 }

@@ -11,7 +11,7 @@ import Testing
 @Suite struct TableImportTests {
     private static let overlap = Samples.folder("nb", "overlap")
 
-    private func take(
+    private func runImport(
         _ files: [String: [UInt8]], _ cluster: MemoryCluster, into table: TableDefinition? = nil
     ) async throws -> [TableImport.Outcome] {
         let disk = MemoryDisk(files)
@@ -31,7 +31,7 @@ import Testing
             !missing.contains { file.key.hasSuffix($0) }
         }
         let cluster = MemoryCluster()
-        let outcomes = try await take(files, cluster)
+        let outcomes = try await runImport(files, cluster)
         #expect(outcomes.map(\.failure) == [nil] && outcomes[0].table == "moved.overlap" && outcomes[0].fileCount == 2)
         #expect(try rowCount(cluster, "moved.overlap") == Samples.lines("nb/expected/overlap.jsonl").count)
         // Files name no column of the key.
@@ -45,19 +45,19 @@ import Testing
         ] {
             let folder = Samples.folder("oa", table)
             let files = Samples.files(of: folder, in: "/in/moved/" + (folder.split(separator: "/").last ?? ""))
-            let outcomes = try await take(files.filter { !$0.key.hasSuffix(name) }, MemoryCluster())
+            let outcomes = try await runImport(files.filter { !$0.key.hasSuffix(name) }, MemoryCluster())
             #expect(outcomes[0].failure?.contains("\(name), which ") ?? !isNeeded)
         }
     }
 
     @Test func aRenamedFolderIsTakenIntoTheTableThatIsNamed() async throws {
         let files = Samples.files(of: TableImportTests.overlap, in: "/in/copy of orders")
-        let refused = try await take(files, MemoryCluster())
+        let refused = try await runImport(files, MemoryCluster())
         #expect(refused[0].failure?.contains("nodetool import KEYSPACE TABLE DIRECTORY") == true)
         let schema = try SchemaText(Samples.text("nb/schema.cql"), path: "schema.cql")
         let table: TableDefinition = try #require(schema.tables.first { $0.name == "overlap" })
         let cluster = MemoryCluster([table])
-        #expect(try await take(files, cluster, into: table).map(\.failure) == [nil])
+        #expect(try await runImport(files, cluster, into: table).map(\.failure) == [nil])
         #expect(try rowCount(cluster, "moved.overlap") == Samples.lines("nb/expected/overlap.jsonl").count)
     }
 
@@ -70,7 +70,7 @@ import Testing
         let broken: String = try #require(files.keys.filter { $0.contains("overlap") && $0.hasSuffix("Data.db") }.max())
         files[broken]?[20] ^= 1
         let cluster = MemoryCluster()
-        let outcomes = try await take(files, cluster)
+        let outcomes = try await runImport(files, cluster)
         #expect(outcomes.count == 2 && outcomes[1].failure == nil)
         #expect(outcomes[0].failure?.hasPrefix("\(broken) is corrupt at byte 0") == true)
         #expect(cluster.tableNames == ["moved.wide"])
@@ -88,14 +88,14 @@ import Testing
         for (name, words) in [("overlap", "a column b int"), ("other", "partition key")] {
             let table: TableDefinition = try #require(schema.tables.first { $0.name == name })
             let cluster = MemoryCluster([table])
-            let outcomes = try await take(files, cluster, into: table)
+            let outcomes = try await runImport(files, cluster, into: table)
             #expect(outcomes[0].failure?.contains(words) == true && cluster.writeCount == 0)
         }
     }
 
     @Test func aKeyspaceIsNotMadeWithoutItsReplication() async throws {
         let files = Samples.files(of: TableImportTests.overlap, in: "/in/shop/overlap-5e770000000011f18000000000000019")
-        let outcomes = try await take(files, MemoryCluster())
+        let outcomes = try await runImport(files, MemoryCluster())
         #expect(outcomes[0].failure?.hasPrefix("There is no keyspace shop.") == true)
     }
 
@@ -105,7 +105,7 @@ import Testing
         ("db-1-bti", "storage_compatibility_mode"),
     ])
     func otherFormatsAreNamedWithWhatToDo(name: String, way: String) async throws {
-        let outcomes = try await take(["/in/\(name)-Data.db": [1]], MemoryCluster())
+        let outcomes = try await runImport(["/in/\(name)-Data.db": [1]], MemoryCluster())
         #expect(outcomes[0].failure?.contains(way) == true)
     }
 
@@ -114,10 +114,10 @@ import Testing
         let files = Samples.files(
             of: TableImportTests.overlap, in: "/in/moved/overlap-5e770000000011f18000000000000019")
         let cluster = MemoryCluster(purgingBefore: SampleTests.now)
-        #expect(try await take(files, cluster).map(\.failure) == [nil])
+        #expect(try await runImport(files, cluster).map(\.failure) == [nil])
         #expect(try rowCount(cluster, "moved.overlap") == Samples.lines("nb/expected/overlap.jsonl").count)
         let late = MemoryCluster(purgingBefore: SampleTests.now + 1)
-        _ = try await take(files, late)
+        _ = try await runImport(files, late)
         #expect(try rowCount(late, "moved.overlap") > Samples.lines("nb/expected/overlap.jsonl").count)
     }
 
@@ -128,10 +128,10 @@ import Testing
         for path in files.keys.sorted() {
             guard ["Data.db", "Statistics.db", "CompressionInfo.db"].contains(where: path.hasSuffix) else { continue }
             for offset in stride(from: 0, to: files[path]?.count ?? 0, by: 37) {
-                var damaged = files
-                damaged[path]?[offset] ^= 0x41
+                var corrupted = files
+                corrupted[path]?[offset] ^= 0x41
                 let cluster = MemoryCluster()
-                let outcomes = try await take(damaged, cluster)
+                let outcomes = try await runImport(corrupted, cluster)
                 // Only the numbers in CompressionInfo.db have no checksum; what they lead to has.
                 #expect(outcomes[0].failure != nil || path.hasSuffix("CompressionInfo.db"), "\(path) at \(offset)")
                 #expect(outcomes[0].failure == nil || cluster.writeCount == 0)

@@ -130,8 +130,8 @@ package struct SchemaDescriber {
         return keyspace
     }
 
-    private func missing(_ what: String, _ name: String, _ keyspace: KeyspaceDefinition) -> CQLError {
-        .invalid(message: "\(what) '\(name)' not found in '\(keyspace.name)'")
+    private func missing(_ noun: String, _ name: String, _ keyspace: KeyspaceDefinition) -> CQLError {
+        .invalid(message: "\(noun) '\(name)' not found in '\(keyspace.name)'")
     }
 
     /// Describes the keyspace with this name or, if there is none, the table or view.

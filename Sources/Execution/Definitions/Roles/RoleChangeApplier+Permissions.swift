@@ -53,10 +53,10 @@ extension RoleChangeApplier {
                 message: "Resource type \(resource.className) does not support any of the requested permissions")
         }
         for permission in [.authorize] + permissions.permissions {
-            if actor.enforcesPermissions {
-                try actor.require(permission, on: resource)
+            if principal.enforcesPermissions {
+                try principal.require(permission, on: resource)
             } else {
-                try actor.requireForRoles(permission, on: resource)
+                try principal.requireForRoles(permission, on: resource)
             }
         }
         guard rules.roles[statement.role] != nil else {

@@ -26,21 +26,21 @@ package final class RoleChanges: RoleStatements {
         self.liveness = liveness
     }
 
-    package func list(_ statement: Statement, by actor: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
+    package func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
     {
-        try RoleLists(actor: actor, schema: schema, keyspace: keyspace).result(to: statement)
+        try RoleLists(principal: principal, schema: schema, keyspace: keyspace).result(to: statement)
     }
 
-    package func apply(_ statement: Statement, by actor: Principal, keyspace: String?) async throws -> QueryResult {
+    package func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult {
         var secret: Secret = try secret(of: statement)
-        if seemsToNeedHash(secret, statement, by: actor, keyspace: keyspace) { try await secret.computeHash(on: host) }
+        if mayNeedHash(secret, statement, by: principal, keyspace: keyspace) { try await secret.computeHash(on: host) }
         let (decided, transition): (ClusterMetadata, RoleTransition)
         do {
-            (decided, transition) = try await decide(statement, secret, by: actor, keyspace: keyspace)
+            (decided, transition) = try await decide(statement, secret, by: principal, keyspace: keyspace)
         } catch is HashNeeded {
             try await secret.computeHash(on: host)
-            (decided, transition) = try await decide(statement, secret, by: actor, keyspace: keyspace)
+            (decided, transition) = try await decide(statement, secret, by: principal, keyspace: keyspace)
         }
         var warnings: [String] = transition.warnings
         if transition.isRestricting, let warning = try await warning(of: decided) { warnings.append(warning) }
@@ -58,14 +58,14 @@ package final class RoleChanges: RoleStatements {
     private struct HashNeeded: Error {}
 
     private func decide(
-        _ statement: Statement, _ secret: Secret, by actor: Principal, keyspace: String?
+        _ statement: Statement, _ secret: Secret, by principal: Principal, keyspace: String?
     ) async throws -> (ClusterMetadata, RoleTransition) {
         let lastTransition = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
-            let newest: Principal = try actor.renewed(under: before.access)
+            let newest: Principal = try principal.renewed(under: before.access)
             let context = RoleTransition.Context(
-                actor: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
+                principal: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
             lastTransition.withLock { $0 = transition }
             var after: ClusterMetadata = before
@@ -148,11 +148,11 @@ package final class RoleChanges: RoleStatements {
 
     /// Returns whether the statement would change the local metadata. This keeps an unauthorized client from making the
     /// server compute hashes.
-    private func seemsToNeedHash(
-        _ secret: Secret, _ statement: Statement, by actor: Principal, keyspace: String?
+    private func mayNeedHash(
+        _ secret: Secret, _ statement: Statement, by principal: Principal, keyspace: String?
     ) -> Bool {
         guard secret.needsHash, let metadata = log.current else { return false }
-        let context = RoleTransition.Context(actor: actor, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
+        let context = RoleTransition.Context(principal: principal, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
         guard let transition = try? RoleTransition.applying(statement, to: metadata, context) else { return false }
         return transition.rules != metadata.access
     }

@@ -4,12 +4,12 @@ import Query
 
 /// Executes the LIST statements for roles, users and permissions.
 struct RoleLists {
-    let actor: Principal
+    let principal: Principal
     let schema: Schema
     /// The keyspace of the session.
     let keyspace: String?
 
-    private var rules: AccessRules { actor.rules }
+    private var rules: AccessRules { principal.rules }
 
     /// Returns the result of a LIST statement, or nil for any other statement.
     func result(to statement: Statement) throws(CQLError) -> QueryResult? {
@@ -31,13 +31,13 @@ struct RoleLists {
     /// Returns the roles to list. A client without DESCRIBE on all roles sees only the roles granted to it.
     private func visible(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
         if let member, rules.roles[member] == nil { throw .invalid(message: "<role \(member)> doesn't exist") }
-        let seesAll: Bool =
-            actor.isSuperuser || actor.enforcesPermissions && actor.permissions(on: .allRoles).contains(.describe)
-        if member == nil, seesAll {
+        let canListAll: Bool =
+            principal.isSuperuser || principal.enforcesPermissions && principal.permissions(on: .allRoles).contains(.describe)
+        if member == nil, canListAll {
             return RoleChangeApplier.sorted(Array(rules.roles.keys)).compactMap { rules.roles[$0] }
         }
-        let name: String = member ?? actor.role
-        guard seesAll || actor.roles.contains(name) else {
+        let name: String = member ?? principal.role
+        guard canListAll || principal.roles.contains(name) else {
             throw .unauthorized(message: "You are not authorized to view roles granted to \(name) ")
         }
         let names: [String] =
@@ -76,8 +76,8 @@ struct RoleLists {
 
     /// The creator of a role has DESCRIBE on it, and so may list its permissions (CASSANDRA-16902).
     private func mayListPermissions(of role: String) -> Bool {
-        actor.roles.contains(role)
-            || actor.enforcesPermissions && actor.permissions(on: .role(role)).contains(.describe)
+        principal.roles.contains(role)
+            || principal.enforcesPermissions && principal.permissions(on: .role(role)).contains(.describe)
     }
 
     private func permissions(_ list: ListPermissionsStatement) throws(CQLError) -> QueryResult {
@@ -86,13 +86,13 @@ struct RoleLists {
         }
         if let resource, !resource.exists(in: schema, rules) { throw .invalid(message: "\(resource) doesn't exist") }
         if let role = list.role, rules.roles[role] == nil { throw .invalid(message: "<role \(role)> doesn't exist") }
-        guard actor.isSuperuser || list.role.map(mayListPermissions) ?? false else {
+        guard principal.isSuperuser || list.role.map(mayListPermissions) ?? false else {
             throw .unauthorized(message: "You are not authorized to view \(list.role ?? "everyone")'s permissions")
         }
         let names: Set<String>? = list.role.map { Set(rules.memberships(of: $0)) }
-        let wanted: [AccessResource]? = resource.map { list.isRecursive ? $0.chain : [$0] }
+        let resources: [AccessResource]? = resource.map { list.isRecursive ? $0.chain : [$0] }
         var grants: [(role: String, resource: AccessResource, permission: Permission)] = []
-        for (resource, granted) in rules.grants where wanted?.contains(resource) ?? true {
+        for (resource, granted) in rules.grants where resources?.contains(resource) ?? true {
             for (role, permissions) in granted where names?.contains(role) ?? true {
                 for permission in permissions.intersection(list.permissions.set).permissions {
                     grants.append((role, resource, permission))

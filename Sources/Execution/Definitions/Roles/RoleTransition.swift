@@ -10,14 +10,14 @@ package struct RoleTransition: Sendable {
     /// The inputs of a transition other than the statement and the metadata.
     package struct Context: Sendable {
         /// The role that issues the statement.
-        package var actor: Principal
+        package var principal: Principal
         /// The keyspace of the session.
         package var keyspace: String?
         /// The hash of the statement's password, or nil if it has none.
         package var passwordHash: String?
 
-        package init(actor: Principal, keyspace: String? = nil, passwordHash: String? = nil) {
-            self.actor = actor
+        package init(principal: Principal, keyspace: String? = nil, passwordHash: String? = nil) {
+            self.principal = principal
             self.keyspace = keyspace
             self.passwordHash = passwordHash
         }
@@ -73,7 +73,7 @@ struct RoleChangeApplier {
         self.outcome = RoleTransition(metadata.access)
     }
 
-    var actor: Principal { context.actor }
+    var principal: Principal { context.principal }
     var rules: AccessRules { metadata.access }
 
     /// Rejects a name that is canonically equivalent to an existing one but has different code points.
@@ -108,9 +108,9 @@ struct RoleChangeApplier {
     // MARK: Roles
 
     mutating func create(_ statement: RoleDefinitionStatement, isUser: Bool) throws(CQLError) {
-        try actor.requireForRoles(.create, on: .allRoles)
+        try principal.requireForRoles(.create, on: .allRoles)
         let wantsSuperuser: Bool = statement.options.contains(.superuser(true))
-        if wantsSuperuser, !actor.isSuperuser {
+        if wantsSuperuser, !principal.isSuperuser {
             throw .unauthorized(message: "Only superusers can create a role with superuser status")
         }
         let name: String = statement.role
@@ -129,7 +129,7 @@ struct RoleChangeApplier {
         try apply(statement.options, to: &role)
         outcome.rules.set(role)
         let resource = AccessResource.role(name)
-        if actor.enforcesPermissions { outcome.rules.set(resource.permissions, of: actor.role, on: resource) }
+        if principal.enforcesPermissions { outcome.rules.set(resource.permissions, of: principal.role, on: resource) }
     }
 
     mutating func alter(_ statement: RoleDefinitionStatement) throws(CQLError) {
@@ -147,16 +147,16 @@ struct RoleChangeApplier {
 
     private func checkMayAlter(_ name: String, _ options: [RoleOption]) throws(CQLError) {
         let changesStatus: Bool = options.contains { if case .superuser = $0 { true } else { false } }
-        if changesStatus, actor.roles.contains(name) {
+        if changesStatus, principal.roles.contains(name) {
             throw .unauthorized(
                 message: "You aren't allowed to alter your own superuser status or that of a role granted to you")
         }
-        if changesStatus, !actor.isSuperuser {
+        if changesStatus, !principal.isSuperuser {
             throw .unauthorized(message: "Only superusers are allowed to alter superuser status")
         }
-        if actor.isSuperuser { return }
-        guard name == actor.role else {
-            try actor.requireForRoles(.alter, on: .role(name))
+        if principal.isSuperuser { return }
+        guard name == principal.role else {
+            try principal.requireForRoles(.alter, on: .role(name))
             // Setting a superuser's password would give the caller superuser access.
             if rules.isSuperuser(name) {
                 throw .unauthorized(message: "Only superusers can alter a role with superuser status")
@@ -205,15 +205,15 @@ struct RoleChangeApplier {
 
     mutating func drop(_ statement: DropRoleStatement) throws(CQLError) {
         let name: String = statement.role
-        try actor.requireForRoles(.drop, on: .role(name))
-        if rules.isSuperuser(name), !actor.isSuperuser {
+        try principal.requireForRoles(.drop, on: .role(name))
+        if rules.isSuperuser(name), !principal.isSuperuser {
             throw .unauthorized(message: "Only superusers can drop a role with superuser status")
         }
         guard rules.roles[name] != nil else {
             if statement.ifExists { return }
             throw .invalid(message: "\(name) doesn't exist")
         }
-        if name == actor.role { throw .invalid(message: "Cannot DROP primary role for current login") }
+        if name == principal.role { throw .invalid(message: "Cannot DROP primary role for current login") }
         outcome.isRestricting = true
         outcome.rules.removeRole(name)
     }
@@ -226,10 +226,10 @@ struct RoleChangeApplier {
 
     mutating func grant(_ statement: RoleMembershipStatement) throws(CQLError) {
         let (name, member) = (statement.role, statement.member)
-        try actor.requireForRoles(.authorize, on: .role(name))
+        try principal.requireForRoles(.authorize, on: .role(name))
         try checkExist([name, member])
         // A role that may grant it could grant it to itself.
-        if rules.isSuperuser(name), !actor.isSuperuser {
+        if rules.isSuperuser(name), !principal.isSuperuser {
             throw .unauthorized(message: "Only superusers can grant a role with superuser status")
         }
         if rules.memberships(of: member).contains(name) { throw .invalid(message: "\(member) is a member of \(name)") }
@@ -241,7 +241,7 @@ struct RoleChangeApplier {
 
     mutating func revoke(_ statement: RoleMembershipStatement) throws(CQLError) {
         let (name, member) = (statement.role, statement.member)
-        try actor.requireForRoles(.authorize, on: .role(name))
+        try principal.requireForRoles(.authorize, on: .role(name))
         try checkExist([name, member])
         guard var role = rules.roles[member], role.memberOf.contains(name) else {
             throw .invalid(message: "\(member) is not a member of \(name)")
@@ -261,8 +261,8 @@ struct RoleChangeApplier {
     private static let maximumIdentityByteCount = 900
 
     mutating func add(_ statement: AddIdentityStatement) throws(CQLError) {
-        try actor.requireForRoles(.create, on: .allRoles)
-        if rules.isSuperuser(statement.role), !actor.isSuperuser {
+        try principal.requireForRoles(.create, on: .allRoles)
+        if rules.isSuperuser(statement.role), !principal.isSuperuser {
             throw .unauthorized(message: "Only superusers can bind identities to a role with superuser status")
         }
         guard rules.roles[statement.role] != nil else {
@@ -281,12 +281,12 @@ struct RoleChangeApplier {
     }
 
     mutating func drop(_ statement: DropIdentityStatement) throws(CQLError) {
-        try actor.requireForRoles(.drop, on: .allRoles)
+        try principal.requireForRoles(.drop, on: .allRoles)
         guard let role = rules.identities[statement.identity] else {
             if statement.ifExists { return }
             throw .invalid(message: "identity '\(statement.identity)' doesn't exist")
         }
-        if rules.isSuperuser(role), !actor.isSuperuser {
+        if rules.isSuperuser(role), !principal.isSuperuser {
             throw .unauthorized(
                 message: "Only superusers can remove identity bindings from a role with superuser status")
         }

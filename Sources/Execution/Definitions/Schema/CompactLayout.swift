@@ -67,8 +67,8 @@ package enum CompactLayout {
 
     static func checkIndex(on column: ColumnDefinition, of table: TableDefinition) throws(CQLError) {
         guard table.isCompact, column.kind != .static else { return }
-        let what: String = column.kind == .regular ? "compact value column of" : "PRIMARY KEY columns in"
-        throw .invalid(message: "Secondary indexes are not supported on \(what) COMPACT STORAGE tables")
+        let noun: String = column.kind == .regular ? "compact value column of" : "PRIMARY KEY columns in"
+        throw .invalid(message: "Secondary indexes are not supported on \(noun) COMPACT STORAGE tables")
     }
 
     static func checkAdding(to table: TableDefinition) throws(CQLError) {
@@ -94,8 +94,8 @@ package enum CompactLayout {
     /// Returns `stem` with the lowest unused numeric suffix from `first` on, as Cassandra does. A suffix of 0 is
     /// omitted.
     private static func freeName(_ stem: String, from first: Int, in table: TableDefinition) -> String {
-        let taken: Set<String> = Set(table.columns.map(\.name) + table.droppedColumns.map(\.name))
+        let usedNames: Set<String> = Set(table.columns.map(\.name) + table.droppedColumns.map(\.name))
         let names = (first...).lazy.map { $0 == 0 ? stem : "\(stem)\($0)" }
-        return names.first { !taken.contains($0) } ?? stem
+        return names.first { !usedNames.contains($0) } ?? stem
     }
 }

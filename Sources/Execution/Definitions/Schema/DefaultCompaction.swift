@@ -13,14 +13,14 @@ package struct DefaultCompaction: Sendable, Equatable {
     package init(_ text: String) throws(CQLError) {
         var map: [String: String] = [:]
         for (index, part) in text.split(separator: ";", omittingEmptySubsequences: false).enumerated() {
-            let words: [String] = part.split(separator: "=", maxSplits: 1).map { word in
+            let pair: [String] = part.split(separator: "=", maxSplits: 1).map { word in
                 String(word.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
             }
-            if index == 0, words.count == 1 {
-                map["class"] = words[0]
-            } else if words.count == 2, !words[0].isEmpty {
-                map[words[0]] = words[1]
-            } else if !words.allSatisfy(\.isEmpty) {
+            if index == 0, pair.count == 1 {
+                map["class"] = pair[0]
+            } else if pair.count == 2, !pair[0].isEmpty {
+                map[pair[0]] = pair[1]
+            } else if !pair.allSatisfy(\.isEmpty) {
                 throw .configError(message: "'\(part)' is not a valid compaction option: expected NAME=VALUE")
             }
         }

@@ -44,17 +44,17 @@ extension SchemaChangeApplier {
     private func copiedColumns(
         of source: TableDefinition, _ statement: CopyTableStatement, in keyspace: KeyspaceDefinition
     ) -> [ColumnDefinition] {
-        var taken: Set<String> = Set(keyspace.tables.values.flatMap { $0.indexes.map(\.index.name) })
+        var usedNames: Set<String> = Set(keyspace.tables.values.flatMap { $0.indexes.map(\.index.name) })
         var count: UInt64 = 0
         return source.columns.map { column in
             var column: ColumnDefinition = column
             if !statement.copiesIndexes { column.indexes = [] }
-            for place in column.indexes.indices {
-                let name: String = SchemaNames.freeName("\(statement.table.name)_\(column.name)_idx", taken)
-                taken.insert(name)
+            for position in column.indexes.indices {
+                let name: String = SchemaNames.freeName("\(statement.table.name)_\(column.name)_idx", usedNames)
+                usedNames.insert(name)
                 count += 1
-                column.indexes[place].name = name
-                column.indexes[place].id = newIndexID &+ count
+                column.indexes[position].name = name
+                column.indexes[position].id = newIndexID &+ count
             }
             return column
         }

@@ -60,9 +60,9 @@ extension SchemaChangeApplier {
     /// The options and the ID of a new table or view.
     func newOptionsAndID(_ properties: PropertyMap) throws(CQLError) -> (TableOptions, UUID) {
         var options = TableOptions()
-        if let standard = context.defaultCompaction {
-            options.compaction = standard.options
-            options.bloomFilterFalsePositiveChance = standard.bloomFilterFalsePositiveChance
+        if let defaultCompaction = context.defaultCompaction {
+            options.compaction = defaultCompaction.options
+            options.bloomFilterFalsePositiveChance = defaultCompaction.bloomFilterFalsePositiveChance
         }
         options = try options.applying(properties, isNew: true)
         let id = try tableID(properties)
@@ -86,17 +86,17 @@ extension SchemaChangeApplier {
         -> UInt16
     {
         // In name order, which is how their initial IDs were assigned.
-        let places: [Int] = columns.indices.filter { columns[$0].id != 0 }.sorted { columns[$0].id < columns[$1].id }
-        guard let wanted = options.extensions.removeValue(forKey: ColumnIDExtension.extensionName) else {
-            return UInt16(clamping: places.count + 1)
+        let positions: [Int] = columns.indices.filter { columns[$0].id != 0 }.sorted { columns[$0].id < columns[$1].id }
+        guard let encodedIDs = options.extensions.removeValue(forKey: ColumnIDExtension.extensionName) else {
+            return UInt16(clamping: positions.count + 1)
         }
-        guard let numbers = ColumnIDExtension.decode(wanted, count: places.count) else {
+        guard let numbers = ColumnIDExtension.decode(encodedIDs, count: positions.count) else {
             throw .configError(
                 message:
                     "The extension \(ColumnIDExtension.extensionName) does not match the columns of this table. It "
                     + "is only for restoring a snapshot: omit it for a new table")
         }
-        for (place, id) in zip(places, numbers.ids) { columns[place].id = id }
+        for (position, id) in zip(positions, numbers.ids) { columns[position].id = id }
         return numbers.next
     }
 
@@ -228,9 +228,9 @@ extension SchemaChangeApplier {
                 throw .invalid(message: "Duplicate column '\(name)' in PRIMARY KEY clause for table '\(table)'")
             }
             if type.isMultiCell {
-                let what: String = type.isCollection ? "collection" : "user-defined"
+                let noun: String = type.isCollection ? "collection" : "user-defined"
                 throw .invalid(
-                    message: "Invalid non-frozen \(what) type \(shown(type)) for PRIMARY KEY column '\(name)'")
+                    message: "Invalid non-frozen \(noun) type \(shown(type)) for PRIMARY KEY column '\(name)'")
             }
             if type == .counter {
                 throw .invalid(message: "counter type is not supported for PRIMARY KEY column '\(name)'")
@@ -253,11 +253,11 @@ extension SchemaChangeApplier {
     private func checkOrdering(_ layout: TableLayout) throws(CQLError) {
         let clustering: [String] = layout.key.clustering
         let ordered: [String] = layout.ordering.map(\.column)
-        let strangers: [String] = ordered.filter { !clustering.contains($0) }
-        guard strangers.isEmpty else {
+        let nonClusteringNames: [String] = ordered.filter { !clustering.contains($0) }
+        guard nonClusteringNames.isEmpty else {
             throw .invalid(
                 message: "Only clustering key columns can be defined in CLUSTERING ORDER directive: "
-                    + "\(JavaText.list(strangers)) are not clustering columns")
+                    + "\(JavaText.list(nonClusteringNames)) are not clustering columns")
         }
         for (index, name) in ordered.enumerated() where name != clustering[index] {
             let expected: String = clustering[index]

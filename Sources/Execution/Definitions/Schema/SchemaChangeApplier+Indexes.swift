@@ -17,14 +17,14 @@ extension SchemaChangeApplier {
         guard let table = keyspace.tables[tableName] else {
             throw .invalid(message: "Table '\(tableName)' doesn't exist")
         }
-        let taken: Set<String> = Set(keyspace.tables.values.flatMap { $0.indexes.map(\.index.name) })
-        if let name = statement.name, taken.contains(name) {
+        let usedNames: Set<String> = Set(keyspace.tables.values.flatMap { $0.indexes.map(\.index.name) })
+        if let name = statement.name, usedNames.contains(name) {
             if statement.ifNotExists { return noChange(keyspaceName) }
             throw .invalid(message: "Index '\(name)' already exists")
         }
         if table.isCounter { throw .invalid(message: "Secondary indexes on counter tables aren't supported") }
         let (column, part) = try target(of: statement, className, in: table)
-        let name: String = statement.name ?? SchemaNames.freeName("\(tableName)_\(column.name)_idx", taken)
+        let name: String = statement.name ?? SchemaNames.freeName("\(tableName)_\(column.name)_idx", usedNames)
         let index = IndexDefinition(
             name: name, id: newIndexID, part: part, className: className,
             options: options)
@@ -102,12 +102,12 @@ extension SchemaChangeApplier {
         of statement: CreateIndexStatement, _ className: String?, in table: TableDefinition
     ) throws(CQLError) -> (ColumnDefinition, IndexDefinition.Part) {
         var targets: [(ColumnDefinition, IndexDefinition.Part)] = []
-        for wanted in statement.targets {
-            guard let column = table.visibleColumns.first(where: { $0.name.isExactly(wanted.column) }) else {
-                let shown: String = CQLIdentifier.quotedIfNeeded(wanted.column)
+        for requested in statement.targets {
+            guard let column = table.visibleColumns.first(where: { $0.name.isExactly(requested.column) }) else {
+                let shown: String = CQLIdentifier.quotedIfNeeded(requested.column)
                 throw .invalid(message: "Undefined column name \(shown) in table \(displayName(table))")
             }
-            var part: IndexDefinition.Part = IndexDefinition.Part(rawValue: wanted.part.rawValue) ?? .whole
+            var part: IndexDefinition.Part = IndexDefinition.Part(rawValue: requested.part.rawValue) ?? .whole
             if part == .whole, column.type.isCollection { part = .values }
             targets.append((column, part))
         }

@@ -58,9 +58,9 @@ extension SchemaChangeApplier {
         keyspace.replication = strategy.map
         outcome.keyspace = keyspace
         outcome.warnings = strategy.warnings(keyspace: name, context: context)
-        let isAlone: Bool = context.dataCenters.values.reduce(0, +) <= 1
+        let isSingleNode: Bool = context.dataCenters.values.reduce(0, +) <= 1
         let isStreamed: Bool = context.formats >= .replicationChanges
-        if !isAlone, !isStreamed, let warning = SchemaChangeApplier.repairWarning(from: before, to: strategy.map) {
+        if !isSingleNode, !isStreamed, let warning = SchemaChangeApplier.repairWarning(from: before, to: strategy.map) {
             outcome.warnings.append("\(warning) Run 'nodetool repair --full \(name)'.")
         }
         return outcome

@@ -25,7 +25,7 @@ package final class SchemaChanges: SchemaStatements {
     private let areFunctionsEnabled: Bool
     private let liveness: Liveness?
 
-    private static let longestPlacementWait: Duration = .seconds(4)
+    private static let placementTimeout: Duration = .seconds(4)
     private static let placementPollInterval: Duration = .milliseconds(20)
 
     /// - Parameters:
@@ -96,10 +96,10 @@ package final class SchemaChanges: SchemaStatements {
         } catch let error as CQLError { throw error } catch {
             throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.message(error))")
         }
-        if let obstacle = applied?.obstacle(to: decided.epoch) {
+        if let blocker = applied?.obstacle(to: decided.epoch) {
             throw CQLError.serverError(
                 message: "The schema change was committed and will be applied, but this node could not apply it yet "
-                    + "and keeps trying: \(obstacle)")
+                    + "and keeps trying: \(blocker)")
         }
         guard let transition = lastTransition.withLock({ $0 }) else {
             throw CQLError.serverError(message: "This statement does not change the schema")
@@ -107,7 +107,7 @@ package final class SchemaChanges: SchemaStatements {
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
         warnings += try await confirm(transition, decided)
-        if case .keyspace = event.target, try await !isPlaced(event.keyspace) {
+        if case .keyspace = event.target, try await !waitForPlacement(event.keyspace) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
                     + "'nodetool ringchanges' shows the progress.")
@@ -152,11 +152,11 @@ package final class SchemaChanges: SchemaStatements {
     /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, so a
     /// name may refer to a different index or table.
     private static func authorize(
-        _ statement: Statement, _ keyspace: String?, by actor: Principal, _ rules: AccessRules, _ schema: Schema
+        _ statement: Statement, _ keyspace: String?, by principal: Principal, _ rules: AccessRules, _ schema: Schema
     ) throws(CQLError) {
-        let newest: Principal = try actor.renewed(under: rules)
-        for need in RequiredPermission.of(statement, keyspace, schema) {
-            try newest.require(need.permission, on: need.resource)
+        let newest: Principal = try principal.renewed(under: rules)
+        for requirement in RequiredPermission.of(statement, keyspace, schema) {
+            try newest.require(requirement.permission, on: requirement.resource)
         }
     }
 
@@ -168,8 +168,8 @@ package final class SchemaChanges: SchemaStatements {
     }
 
     /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
-    private func isPlaced(_ keyspace: String) async throws -> Bool {
-        for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPollInterval) {
+    private func waitForPlacement(_ keyspace: String) async throws -> Bool {
+        for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
             guard let present = log.current else { break }
             if !present.isChangingReplication(of: keyspace), applied?.obstacle(to: present.epoch) == nil { return true }
             try await time.sleep(for: SchemaChanges.placementPollInterval)

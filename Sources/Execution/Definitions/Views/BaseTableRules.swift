@@ -13,20 +13,20 @@ struct BaseTableRules {
         func table(_ name: QualifiedName) -> TableDefinition? {
             (name.keyspace ?? applier.context.keyspace).flatMap { applier.schema.table($0, name.name) }
         }
-        func refuseView(_ name: QualifiedName, _ message: String) throws(CQLError) {
+        func rejectView(_ name: QualifiedName, _ message: String) throws(CQLError) {
             if table(name)?.isChangeLog == true { throw .invalid(message: "table \(name.name) does not exist") }
             if table(name)?.isView == true { throw .invalid(message: message) }
         }
         switch statement {
         case .alterTable(let alter):
-            try refuseView(
+            try rejectView(
                 alter.table, "Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead")
         case .createIndex(let create):
-            try refuseView(create.table, "Secondary indexes on materialized views aren't supported")
+            try rejectView(create.table, "Secondary indexes on materialized views aren't supported")
         case .copyTable(let copy):
-            try refuseView(copy.source, "Cannot use CREATE TABLE LIKE on a materialized view")
+            try rejectView(copy.source, "Cannot use CREATE TABLE LIKE on a materialized view")
         case .dropTable(let drop):
-            try refuseView(
+            try rejectView(
                 drop.name, "Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.")
             if let base = table(drop.name), applier.schema.keyspace(base.keyspace)?.views(of: base).isEmpty == false {
                 throw .invalid(

@@ -5,24 +5,24 @@ package import DataModel
 ///
 /// A nil scope stands for a whole destination, which may hold any keyspace.
 package struct BackupAuthorizer: Sendable {
-    private let actor: Principal?
+    private let principal: Principal?
 
-    /// - Parameter actor: nil if authentication is disabled.
-    package init(_ actor: Principal?) {
-        self.actor = actor
+    /// - Parameter principal: nil if authentication is disabled.
+    package init(_ principal: Principal?) {
+        self.principal = principal
     }
 
     package func require(_ permission: Permission, on scope: BackupStatement.Scope?) throws(CQLError) {
-        guard let actor else { return }
-        guard scope != .cluster || actor.isSuperuser else {
+        guard let principal else { return }
+        guard scope != .cluster || principal.isSuperuser else {
             throw .unauthorized(message: "Only superusers can back up or restore the cluster, which includes its roles")
         }
-        try actor.require(permission, on: Self.resource(scope))
+        try principal.require(permission, on: Self.resource(scope))
     }
 
     /// Returns whether the role may list the jobs and schedules of a scope.
     package func mayList(_ scope: BackupStatement.Scope?) -> Bool {
-        actor?.permissions(on: Self.resource(scope)).isDisjoint(with: [.backup, .restore]) != true
+        principal?.permissions(on: Self.resource(scope)).isDisjoint(with: [.backup, .restore]) != true
     }
 
     package func requireReadingDestinations() throws(CQLError) {
@@ -34,7 +34,7 @@ package struct BackupAuthorizer: Sendable {
     ) throws(CQLError) {
         try require(.restore, on: source)
         try require(.restore, on: target)
-        try actor?.require(.create, on: Self.resource(target).parent ?? .allKeyspaces)
+        try principal?.require(.create, on: Self.resource(target).parent ?? .allKeyspaces)
         if overwrites { try require(.drop, on: target) }
         if source == target { return }
         // Other grants apply under the new name, so this discloses the rows just as copying them would.

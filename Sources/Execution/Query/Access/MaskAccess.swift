@@ -13,8 +13,8 @@ package enum MaskAccess: Sendable {
 
 extension RequestContext {
     func maskAccess(on table: CompiledTable) -> MaskAccess {
-        guard table.hasMasks, let actor = login?.principal else { return .clear }
-        let permissions: PermissionSet = actor.permissions(on: table.accessResource)
+        guard table.hasMasks, let principal = login?.principal else { return .clear }
+        let permissions: PermissionSet = principal.permissions(on: table.accessResource)
         return permissions.contains(.unmask) ? .clear : permissions.contains(.selectMasked) ? .filtering : .masked
     }
 
@@ -22,9 +22,9 @@ extension RequestContext {
     ///
     /// - Throws: `unauthorized` if its restrictions would reveal masked values.
     func visible(_ plan: SelectPlan) throws(CQLError) -> SelectPlan {
-        let rights: MaskAccess = maskAccess(on: plan.table)
-        if rights == .clear { return plan }
-        try check(plan.restrictedMasks, of: plan.table, rights)
+        let access: MaskAccess = maskAccess(on: plan.table)
+        if access == .clear { return plan }
+        try check(plan.restrictedMasks, of: plan.table, access)
         return plan.masked ?? plan
     }
 
@@ -32,8 +32,8 @@ extension RequestContext {
     ///
     /// - Throws: `unauthorized` if the outcome of a condition would reveal a masked value.
     func visible(_ work: PartitionWork) throws(CQLError) -> PartitionWork {
-        let rights: MaskAccess = maskAccess(on: work.table)
-        if rights == .clear { return work }
+        let access: MaskAccess = maskAccess(on: work.table)
+        if access == .clear { return work }
         let compared: [CompiledColumn] = work.steps.flatMap { step -> [CompiledColumn] in
             guard case .columns(let conditions) = step.plan.condition else { return [] }
             return conditions.map(\.column)
@@ -41,16 +41,16 @@ extension RequestContext {
         let masked: [CompiledColumn] = work.table.columns.filter { column in
             column.mask != nil && compared.contains { $0 === column }
         }
-        try check(masked, of: work.table, rights)
+        try check(masked, of: work.table, access)
         var shown: PartitionWork = work
         shown.showsMasks = true
         return shown
     }
 
     func check(
-        _ columns: [CompiledColumn], of table: CompiledTable, _ rights: MaskAccess
+        _ columns: [CompiledColumn], of table: CompiledTable, _ access: MaskAccess
     ) throws(CQLError) {
-        guard rights == .masked, !columns.isEmpty else { return }
+        guard access == .masked, !columns.isEmpty else { return }
         throw .unauthorized(
             message:
                 "User \(login?.principal.role ?? "anonymous") has no UNMASK nor SELECT_MASKED permission on table "
@@ -64,7 +64,7 @@ extension Restrictions {
     func columns(of table: CompiledTable) -> [CompiledColumn] {
         var restricted: [CompiledColumn] = filters.map(\.column)
         if namesPartitions || hasTokenRange { restricted += table.partitionKey }
-        restricted += table.clustering.prefix(valuedClusteringCount)
+        restricted += table.clustering.prefix(exactClusteringCount)
         if let range = clusteringRange {
             let count: Int = max(range.lower?.values.count ?? 0, range.upper?.values.count ?? 0)
             restricted += table.clustering.dropFirst(range.position).prefix(count)

@@ -126,8 +126,8 @@ package final class Login: @unchecked Sendable {
             }
         case .truncate(let table): try require([.modify], on: table)
         case .schema(let change), .unavailable(let change, _):
-            for need in RequiredPermission.of(change, keyspace, schema) {
-                try principal.require(need.permission, on: need.resource)
+            for requirement in RequiredPermission.of(change, keyspace, schema) {
+                try principal.require(requirement.permission, on: requirement.resource)
             }
         case .cancel: break  // depends on who owns the statement
         case .backup: break  // `BackupAuthorizer` also applies where there is no authorizer

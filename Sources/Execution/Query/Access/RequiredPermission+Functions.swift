@@ -11,15 +11,15 @@ extension RequiredPermission {
         _ session: String?, _ schema: Schema
     ) -> [RequiredPermission] {
         guard let keyspace = name.keyspace ?? session else { return [] }
-        func need(_ permission: Permission, _ name: String?, _ types: [TypeName]) -> RequiredPermission? {
+        func requirement(_ permission: Permission, _ name: String?, _ types: [TypeName]) -> RequiredPermission? {
             guard let name, let definition = schema.keyspaces[keyspace],
                 let signature = try? definition.signature(name, types), definition[function: signature] != nil
             else { return nil }
             return RequiredPermission(permission: permission, resource: signature.resource(in: keyspace))
         }
-        let alter: RequiredPermission? = orReplace ? need(.alter, name.name, types) : nil
+        let alter: RequiredPermission? = orReplace ? requirement(.alter, name.name, types) : nil
         return [alter ?? RequiredPermission(permission: .create, resource: .functions(keyspace: keyspace))]
-            + used.compactMap { need(.execute, $0.0, $0.1) }
+            + used.compactMap { requirement(.execute, $0.0, $0.1) }
     }
 
     static func dropping(

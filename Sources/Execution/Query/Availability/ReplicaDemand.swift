@@ -50,14 +50,14 @@ struct ReplicaDemand {
         for plan in plans { try ReplicaDemand.check(plan.table, plan.restrictions) }
         isConditional = plans.contains { $0.condition.isPresent || $0.table.transactionalMode != .off }
         isCounter = plans.contains { $0.table.isCounter }
-        var works: [PartitionWork] = []
+        var workItems: [PartitionWork] = []
         try executor.writer.partition(
-            plans.map { ($0, []) }, kind, isConditional: isConditional, RequestContext(), into: &works)
-        for work in works {
+            plans.map { ($0, []) }, kind, isConditional: isConditional, RequestContext(), into: &workItems)
+        for work in workItems {
             let plan: ReplicaPlan = try executor.placements.replicaPlan(of: work.table, work.token)
             add(Part(plan: plan, reads: work.needsRead && !isConditional && !isCounter, writes: true))
         }
-        usesBatchLog = kind == .logged && works.count > 1 && !isConditional
+        usesBatchLog = kind == .logged && workItems.count > 1 && !isConditional
         if !isCounter, !parts.contains(where: \.reads) { levels.append(.any) }
         if isConditional { levels += [.localSerial, .serial] }
     }

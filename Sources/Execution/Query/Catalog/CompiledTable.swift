@@ -34,15 +34,15 @@ public final class CompiledColumn: Sendable {
 
     init(
         _ definition: ColumnDefinition, slot: Int, droppedAt: Int64 = .min, maskFunction: UserFunction? = nil,
-        refusesEmptyKey: Bool = false
+        rejectsEmptyKey: Bool = false
     ) {
-        self.rejectsEmptyKey = refusesEmptyKey
+        self.rejectsEmptyKey = rejectsEmptyKey
         self.droppedAt = droppedAt
         self.similarity =
             definition.type.kind == .vector
             ? definition.indexes.first { $0.family == .attached }.map { VectorSimilarity($0) } : nil
         (self.textByteLimit, self.textIndexFailure) = TextIndexCheck.state(of: definition)
-        self.mask = definition.mask.map { MaskingFunctions.established($0, for: definition.type, maskFunction) }
+        self.mask = definition.mask.map { MaskingFunctions.storedMask($0, for: definition.type, maskFunction) }
         var patterns: [[UInt8]: CheckPattern] = [:]
         for check in definition.checks where check.subject == .regexp {
             patterns[check.value] = CheckPattern(String(decoding: check.value, as: UTF8.self))
@@ -119,7 +119,7 @@ public final class CompiledTable: Sendable {
                 return CompiledColumn(
                     column, slot: offset, droppedAt: dropped?.droppedAt ?? .min,
                     maskFunction: functions.maskFunction(of: column, in: definition.keyspace),
-                    refusesEmptyKey: column.kind == .clustering && columns.count == 1 && definition.isDense)
+                    rejectsEmptyKey: column.kind == .clustering && columns.count == 1 && definition.isDense)
             }
         }
         self.definition = definition

@@ -21,8 +21,8 @@ struct ChangeValues {
             return "\"::ffff:\(bytes[12]).\(bytes[13]).\(bytes[14]).\(bytes[15])\""
         }
         // An error would stop every reader at this change.
-        let isAffordable: Bool = bytes.count <= type.jsonByteLimit && WorkMeter.canPrint(bytes.span.bytes, as: type)
-        return (isAffordable ? type : CQLType.blob).json(of: bytes.span.bytes, isLossless: true)
+        let isWithinLimits: Bool = bytes.count <= type.jsonByteLimit && WorkMeter.canPrint(bytes.span.bytes, as: type)
+        return (isWithinLimits ? type : CQLType.blob).json(of: bytes.span.bytes, isLossless: true)
     }
 
     func isHidden(_ column: CompiledColumn) -> Bool { table.isCompact && table.column(column.name) == nil }

@@ -13,7 +13,7 @@ package final class ChangesPlan: Sendable {
     private let bounds: [(comparison: ComparisonOperator, value: Expression)]
     private let limit: Expression?
 
-    private static let longestWait: Duration = .seconds(60)
+    private static let maximumWait: Duration = .seconds(60)
     private static let usage: CQLError = .invalid(
         message: "Read a change feed with SELECT columns FROM changes(table) [WHERE position = ? AND wait = ? "
             + "AND token(partition key) > ? AND token(partition key) <= ?] [LIMIT ?]. Its columns are "
@@ -55,7 +55,7 @@ package final class ChangesPlan: Sendable {
         }
         if let bytes = try wait?.evaluate(bindings).bytes {
             guard let duration = try? CQLDuration(bytes.span.bytes), duration.months == 0, duration.days == 0,
-                (.zero...ChangesPlan.longestWait).contains(.nanoseconds(duration.nanoseconds))
+                (.zero...ChangesPlan.maximumWait).contains(.nanoseconds(duration.nanoseconds))
             else { throw .invalid(message: "wait must be from 0s to 60s") }
             request.wait = .nanoseconds(duration.nanoseconds)
         }

@@ -13,7 +13,7 @@ struct ChangesRun {
     let executor: ShardExecutor
     let context: RequestContext
 
-    private static let largestPageCount: Int = 5_000
+    private static let maximumPageSize: Int = 5_000
     private static let snapshotReadAheadCount: Int = 1_000
     private static let pageByteLimit: Int = 4 << 20
     private static let eventsPerYield: Int = 64
@@ -36,12 +36,12 @@ struct ChangesRun {
         guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
             table.definition.id == plan.table.definition.id
         else { throw clientError(.otherFeed) }
-        let rights: MaskAccess = try renewedContext().maskAccess(on: table)
-        try checkMaskedKeys(of: table, rights, request, page.position)
+        let access: MaskAccess = try renewedContext().maskAccess(on: table)
+        try checkMaskedKeys(of: table, access, request, page.position)
         // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
         var present: Bindings = bindings
         if context.nowSeconds == nil { present.nowMicroseconds = executor.replica.trustedMicroseconds }
-        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: present))
+        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: access != .clear, bindings: present))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
     }
 
@@ -56,7 +56,7 @@ struct ChangesRun {
 
     /// Deleted rows in a snapshot are events too. A small remaining LIMIT would skip only a few of them per request.
     private func eventLimit(of request: FeedRequest) -> Int {
-        let pageLimit: Int = min(ChangesRun.largestPageCount, context.pageSize > 0 ? context.pageSize : .max)
+        let pageLimit: Int = min(ChangesRun.maximumPageSize, context.pageSize > 0 ? context.pageSize : .max)
         if context.pagingState != nil, case .after(let position) = request.start, position.snapshot != nil {
             return min(pageLimit, max(request.limit, ChangesRun.snapshotReadAheadCount))
         }
@@ -128,13 +128,13 @@ struct ChangesRun {
 
     /// Snapshot positions contain keys, and token ranges reveal them.
     private func checkMaskedKeys(
-        of table: CompiledTable, _ rights: MaskAccess, _ request: FeedRequest, _ end: FeedPosition
+        of table: CompiledTable, _ access: MaskAccess, _ request: FeedRequest, _ end: FeedPosition
     )
         throws(CQLError)
     {
-        if rights == .clear { return }
+        if access == .clear { return }
         if end.tokens != Token.minimum...Token.maximum {
-            try context.check(table.partitionKey.filter { $0.mask != nil }, of: table, rights)
+            try context.check(table.partitionKey.filter { $0.mask != nil }, of: table, access)
         }
         guard table.columns.contains(where: { $0.isPrimaryKey && $0.mask != nil }) else { return }
         switch request.start {

@@ -29,8 +29,8 @@ struct BatchSize {
         }
     }
 
-    func warnings(_ works: [PartitionWork], _ kind: BatchStatement.Kind) -> [String] {
-        guard works.count > 1 else { return [] }
-        return BatchWarnings(kind: kind, tables: works.map(\.table), byteCount: byteCount, limits: limits).texts
+    func warnings(_ workItems: [PartitionWork], _ kind: BatchStatement.Kind) -> [String] {
+        guard workItems.count > 1 else { return [] }
+        return BatchWarnings(kind: kind, tables: workItems.map(\.table), byteCount: byteCount, limits: limits).texts
     }
 }

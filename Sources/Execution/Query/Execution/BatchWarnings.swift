@@ -12,8 +12,8 @@ struct BatchWarnings {
     /// The warnings, with Cassandra's exact text because tools match on it.
     var texts: [String] {
         let isLarge: Bool = tables.count > 1 && byteCount > limits.batchWarnByteCount
-        let isScattered: Bool = kind == .unlogged && tables.count > limits.unloggedBatchPartitionWarnCount
-        guard isLarge || isScattered else { return [] }
+        let spansManyPartitions: Bool = kind == .unlogged && tables.count > limits.unloggedBatchPartitionWarnCount
+        guard isLarge || spansManyPartitions else { return [] }
         let names: [String] = tableNames
         let joined: String = names.joined(separator: ", ")
         var texts: [String] = []
@@ -23,7 +23,7 @@ struct BatchWarnings {
                 "Batch for [\(joined)] is of size \(BatchWarnings.size(byteCount)), exceeding specified threshold of "
                     + "\(BatchWarnings.size(limits.batchWarnByteCount)) by \(BatchWarnings.size(excess)).")
         }
-        if isScattered {
+        if spansManyPartitions {
             texts.append(
                 "Unlogged batch covering \(tables.count) partitions detected against "
                     + "table\(names.count == 1 ? "" : "s") [\(joined)]. "

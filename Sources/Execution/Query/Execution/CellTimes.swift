@@ -94,10 +94,10 @@ package struct CellTimes: Sendable {
             }
             return all.indices.contains(index) ? .one(all[index]) : .none
         case .element(let whole, let type, let key, let part):
-            let wanted = try SelectorEvaluation.value(key, position, bindings, [])
+            let keyValue = try SelectorEvaluation.value(key, position, bindings, [])
             // Evaluating the part rejects a null or unset key.
-            if wanted == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try elementIndexes(whole, type, wanted, wanted, position, bindings) else { return .none }
+            if keyValue == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
+            guard let range = try elementIndexes(whole, type, keyValue, keyValue, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
             return all.indices.contains(range.lowerBound) ? .one(all[range.lowerBound]) : .none
         case .slice(let whole, let type, let from, let to, let part):

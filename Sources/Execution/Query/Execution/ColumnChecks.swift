@@ -22,13 +22,13 @@ enum ColumnChecks {
 
     private static func check(_ value: [UInt8], _ check: ColumnCheck, _ column: CompiledColumn) throws(CQLError) {
         let comparison: ComparisonOperator = ComparisonOperator(rawValue: check.comparison) ?? .equal
-        let wanted: String = check.text(for: column.definition)
+        let constraintText: String = check.text(for: column.definition)
         let start = "Column value does not satisfy value constraint for column '\(column.name)'. "
         switch check.subject {
         case .notNull: return
         case .value:
             guard !Filter.holds(comparison, column.form.order(value, check.value)) else { return }
-            throw .invalid(message: start + "It should be \(wanted)")
+            throw .invalid(message: start + "It should be \(constraintText)")
         case .json:
             do throws(InvalidValue) {
                 _ = try JSONValue(parsing: String(decoding: value, as: UTF8.self))

@@ -39,9 +39,9 @@ struct ConditionDecision {
         var known: [[UInt8]?: WriteCondition] = [:]
         for step in work.steps where step.plan.condition.isPresent {
             let condition: WriteCondition = step.plan.condition
-            for place in try step.conditionRowKeys() {
-                guard let earlier = known[place] else {
-                    known[place] = condition
+            for rowKey in try step.conditionRowKeys() {
+                guard let earlier = known[rowKey] else {
+                    known[rowKey] = condition
                     continue
                 }
                 switch (earlier, condition) {
@@ -89,12 +89,12 @@ struct ConditionDecision {
         let form = ByteComparableEncoding(condition.type)
         switch condition.check {
         case .compare(let comparison, let expression):
-            let wanted = try expression.evaluate(bindings)
-            if wanted == .unset { throw CQLError.invalid(message: "Invalid 'unset' value in condition") }
-            return try compare(value, comparison, wanted.bytes, form, condition)
+            let operand = try expression.evaluate(bindings)
+            if operand == .unset { throw CQLError.invalid(message: "Invalid 'unset' value in condition") }
+            return try compare(value, comparison, operand.bytes, form, condition)
         case .isIn(let membership):
-            let wanted: [[UInt8]?] = try candidates(membership, bindings, condition)
-            return try wanted.contains { try compare(value, .equal, $0, form, condition) }
+            let operand: [[UInt8]?] = try candidates(membership, bindings, condition)
+            return try operand.contains { try compare(value, .equal, $0, form, condition) }
         case .contains(let expression, let element, let inKeys):
             guard let operand = try expression.evaluate(bindings).bytes else {
                 throw CQLError.invalid(
@@ -125,15 +125,15 @@ struct ConditionDecision {
 
     @inline(never)
     private static func compare(
-        _ value: [UInt8]?, _ comparison: ComparisonOperator, _ wanted: [UInt8]?, _ form: ByteComparableEncoding,
+        _ value: [UInt8]?, _ comparison: ComparisonOperator, _ operand: [UInt8]?, _ form: ByteComparableEncoding,
         _ condition: ColumnCondition
     ) throws -> Bool {
         // An empty multi-cell collection equals null. This does not apply to its elements.
-        var isEmptyNone = false
-        if case .whole = condition.subject { isEmptyNone = condition.column.isMultiCell && condition.type.isCollection }
-        let present: [UInt8]? = isEmptyNone && value.map(isEmptyCollection) == true ? nil : value
-        let sought: [UInt8]? = isEmptyNone && wanted.map(isEmptyCollection) == true ? nil : wanted
-        guard let sought else {
+        var isEmptyNull = false
+        if case .whole = condition.subject { isEmptyNull = condition.column.isMultiCell && condition.type.isCollection }
+        let present: [UInt8]? = isEmptyNull && value.map(isEmptyCollection) == true ? nil : value
+        let expected: [UInt8]? = isEmptyNull && operand.map(isEmptyCollection) == true ? nil : operand
+        guard let expected else {
             switch comparison {
             case .equal: return present == nil
             case .notEqual: return present != nil
@@ -143,7 +143,7 @@ struct ConditionDecision {
             }
         }
         guard let present else { return comparison == .notEqual }
-        return Filter.holds(comparison, form.order(present.span.bytes, sought.span.bytes))
+        return Filter.holds(comparison, form.order(present.span.bytes, expected.span.bytes))
     }
 
     private static func isEmptyCollection(_ bytes: [UInt8]) -> Bool { bytes == [0, 0, 0, 0] }

@@ -18,11 +18,11 @@ struct FailedConditionRows {
         self.work = work
         self.found = found
         var named: [CompiledColumn] = []
-        var asksExistence = false
+        var checksExistence = false
         for step in work.steps {
             switch step.plan.condition {
             case .none: break
-            case .exists, .notExists: asksExistence = true
+            case .exists, .notExists: checksExistence = true
             case .columns(let conditions):
                 let all: [CompiledColumn] = conditions.map(\.column)
                 for column in all.filter({ $0.kind != .static }) + all.filter({ $0.kind == .static })
@@ -32,34 +32,34 @@ struct FailedConditionRows {
             }
         }
         let keys: [CompiledColumn] = isBatch ? work.table.partitionKey + work.table.clustering : []
-        self.columns = asksExistence ? work.table.columns : keys + named
+        self.columns = checksExistence ? work.table.columns : keys + named
         let writesStatics: Bool = work.steps.contains { !$0.plan.staticChanges.isEmpty }
         self.statics = writesStatics ? work.table.statics : named.filter { $0.kind == .static }
         self.showsRegulars =
-            !asksExistence
+            !checksExistence
             || work.steps.contains { $0.plan.namesRows || $0.plan.restrictions.restrictsClustering }
     }
 
     /// Returns the values of `columns` for each row that exists.
     func rows() throws -> [[[UInt8]?]] {
-        var places: [[UInt8]] = []
+        var rowKeys: [[UInt8]] = []
         var now: Int64 = 0
         for step in work.steps where step.plan.condition.isPresent {
             now = step.times.nowSeconds
-            places += try step.conditionRowKeys().compactMap { $0 }
+            rowKeys += try step.conditionRowKeys().compactMap { $0 }
         }
-        let hasPlaces: Bool = !places.isEmpty
-        if !hasPlaces { places = Array(found.rows.keys) }
-        places.sort { ByteOrder.precedes($0, $1) }
+        let hasRowKeys: Bool = !rowKeys.isEmpty
+        if !hasRowKeys { rowKeys = Array(found.rows.keys) }
+        rowKeys.sort { ByteOrder.precedes($0, $1) }
         var rows: [[[UInt8]?]] = []
         var last: [UInt8]?
-        for place in places where place != last {
-            last = place
-            let position: CurrentPosition = try found.position(place, work, now: now)
+        for rowKey in rowKeys where rowKey != last {
+            last = rowKey
+            let position: CurrentPosition = try found.position(rowKey, work, now: now)
             guard position.regulars.isLive else { continue }
             rows.append(try values(position))
             // If only static columns are tested, return just the first row.
-            if !hasPlaces { break }
+            if !hasRowKeys { break }
         }
         if rows.isEmpty, !statics.isEmpty {
             let position: CurrentPosition = try found.position(nil, work, now: now)
@@ -96,9 +96,9 @@ extension ModificationExecution {
     func conditionRowKeys() throws(CQLError) -> [[UInt8]?] {
         let row: [UInt8]? = plan.namesRows ? try clusteringKeys().first : nil
         guard case .columns(let conditions) = plan.condition else { return [row] }
-        var places: [[UInt8]?] = []
-        if conditions.contains(where: { $0.column.kind != .static }) { places.append(row) }
-        if conditions.contains(where: { $0.column.kind == .static }) { places.append(nil) }
-        return places
+        var rowKeys: [[UInt8]?] = []
+        if conditions.contains(where: { $0.column.kind != .static }) { rowKeys.append(row) }
+        if conditions.contains(where: { $0.column.kind == .static }) { rowKeys.append(nil) }
+        return rowKeys
     }
 }

@@ -12,7 +12,7 @@ struct IndexChoice {
     /// The number of matches on this shard. Nil if it exceeds the counting limit or the shard has no data of the table.
     var rowCount: Int?
 
-    var findsNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
+    var matchesNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
 
     func command(
         _ partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int, entryLimit: Int = 200_000
@@ -60,13 +60,13 @@ extension ShardReader {
         guard choices.count > 1 || counts, let table = store.table(plan.table.definition.id),
             table.memtableCount + table.sstableCount > 0
         else { return choices }
-        for place in choices.indices.prefix(ShardReader.countedConditionLimit) {
-            var search: IndexCommand = choices[place].command(
+        for position in choices.indices.prefix(ShardReader.countedConditionLimit) {
+            var search: IndexCommand = choices[position].command(
                 partitions, placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
             search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
-            if case .places(let places, isComplete: true, _)? = try? await table.searchIndex(search) {
-                choices[place].rowCount = places.count
+            if case .places(let rowKeys, isComplete: true, _)? = try? await table.searchIndex(search) {
+                choices[position].rowCount = rowKeys.count
             }
         }
         // Ties keep the order of the plan.

@@ -39,7 +39,7 @@ final class IndexedRead: @unchecked Sendable {
     }
 
     func run() async throws {
-        if choice.findsNothing {
+        if choice.matchesNothing {
             read.isComplete = true
             return
         }
@@ -64,14 +64,14 @@ final class IndexedRead: @unchecked Sendable {
                 return true
             }
             left = left.dropFirst(some.count)
-            window.note(parts: some.count, rows: read.run.rowCount, missing: read.run.missingRowCount)
+            window.record(parts: some.count, rows: read.run.rowCount, missing: read.run.missingRowCount)
         }
         return false
     }
 
     /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.
     private func readConcurrently(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
-        let limit: Int = matchLimit(read.run.wantedRowCount / parts.count)
+        let limit: Int = matchLimit(read.run.rowCountToFetch / parts.count)
         let searches: [LoopWork<IndexResponse, any Error>] = parts.map { part in
             let search: IndexCommand = choice.command(part.command.partitions, placeLimit: limit)
             return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
@@ -113,8 +113,8 @@ final class IndexedRead: @unchecked Sendable {
         return try await readMatches(part.command, part)
     }
 
-    private func matchLimit(_ wanted: Int) -> Int {
-        min(max(wanted, IndexedRead.matchLimits.lowerBound), IndexedRead.matchLimits.upperBound)
+    private func matchLimit(_ rowCount: Int) -> Int {
+        min(max(rowCount, IndexedRead.matchLimits.lowerBound), IndexedRead.matchLimits.upperBound)
     }
 
     /// Reads matched rows. Returns true if no more rows are needed.
@@ -133,14 +133,14 @@ final class IndexedRead: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - part: nil to search this node's shards.
-    ///   - taken: the last match that has already been read.
-    private func readMatches(_ command: ReadCommand, _ part: PlacedRead?, after taken: IndexedRowKey? = nil)
+    ///   - lastMatch: the last match that has already been read.
+    private func readMatches(_ command: ReadCommand, _ part: PlacedRead?, after lastMatch: IndexedRowKey? = nil)
         async throws -> Bool
     {
         let start: IndexedRowKey? = namesPartitions ? nil : command.indexStartKey
-        var after: IndexedRowKey? = taken
+        var after: IndexedRowKey? = lastMatch
         while true {
-            let limit: Int = matchLimit(read.run.wantedRowCount)
+            let limit: Int = matchLimit(read.run.rowCountToFetch)
             let search: IndexCommand = choice.command(command.partitions, after: after ?? start, placeLimit: limit)
             let answer: IndexResponse
             do {
@@ -194,8 +194,8 @@ extension ReadCommand {
         case .range(let start, _): first = start
         }
         guard let key = first.key, !first.isAfter else { return nil }
-        let wanted: [ClusteringSlice] = key.withUnsafeBytes { self.slices(of: first.token, $0) }
-        guard let start = wanted.first?.start, start.count > 1 else { return nil }
+        let selected: [ClusteringSlice] = key.withUnsafeBytes { self.slices(of: first.token, $0) }
+        guard let start = selected.first?.start, start.count > 1 else { return nil }
         return IndexedRowKey(token: first.token, key: key, clustering: Array(start.dropLast()))
     }
 
@@ -215,10 +215,10 @@ extension ReadCommand {
             while end < rowKeys.count, rowKeys[end].key == firstMatch.key { end += 1 }
             var slices: [ClusteringSlice] = firstMatch.key.withUnsafeBytes { self.slices(of: firstMatch.token, $0) }
             if !namesPartitions, !firstMatch.clustering.isEmpty {
-                let wanted: [IndexedRowKey] = rowKeys[first..<end].filter {
+                let selected: [IndexedRowKey] = rowKeys[first..<end].filter {
                     ReadCommand.isRow($0.clustering, in: slices)
                 }
-                slices = wanted.map { .row($0.clustering) }
+                slices = selected.map { .row($0.clustering) }
             }
             first = end
             if slices.isEmpty, !self.slices.isEmpty { continue }

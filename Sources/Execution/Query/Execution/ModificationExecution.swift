@@ -376,8 +376,8 @@ package struct ModificationExecution {
         guard let bytes = try present(expression) else { return }
         let elements = try Membership.elements(bytes)
         if case .list(let type, _) = column.type {
-            let unwanted = ValueSet(elements, ByteComparableEncoding(type))
-            for element in try current?.listElements(column) ?? [] where unwanted.contains(element.value) {
+            let discarded = ValueSet(elements, ByteComparableEncoding(type))
+            for element in try current?.listElements(column) ?? [] where discarded.contains(element.value) {
                 cells.append(tombstone(column, path: element.path))
             }
             return

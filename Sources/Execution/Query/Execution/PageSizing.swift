@@ -8,7 +8,7 @@
 struct PageSizing: Sendable {
     /// The number of rows that cost about as much as one more request.
     private static let spareRowCount = 128
-    private static let largestRowLimit = 1 << 20
+    private static let maximumRowLimit = 1 << 20
 
     /// The maximum number of result rows per partition, or nil for no limit.
     private let quota: Int?
@@ -40,10 +40,10 @@ struct PageSizing: Sendable {
     /// - Parameters:
     ///   - rowCount: the number of result rows that the page produced.
     ///   - skipsRest: whether the page ended inside a partition whose remaining rows are not needed.
-    mutating func note(rowCount: Int, skipsRest: Bool) {
+    mutating func record(rowCount: Int, skipsRest: Bool) {
         guard let quota, partitionRowLimit == nil else { return }
         if skipsRest, rowCount <= 2 * quota { return shrink() }
-        rowLimit = 4 * min(rowLimit, PageSizing.largestRowLimit)
+        rowLimit = 4 * min(rowLimit, PageSizing.maximumRowLimit)
     }
 
     private mutating func shrink() {

@@ -24,9 +24,9 @@ struct PartitionState {
 
     mutating func enter(hasRows: Bool) { (phase, self.hasRows, isSkipped) = (.inside, hasRows, false) }
 
-    mutating func noteRow() { hasRows = true }
+    mutating func recordRow() { hasRows = true }
 
-    mutating func notePrefiltered(upTo token: Token) { prefilteredToken = token }
+    mutating func recordPrefiltered(upTo token: Token) { prefilteredToken = token }
 
     mutating func skip() { isSkipped = true }
 

@@ -63,7 +63,7 @@ struct PartitionWork: Sendable {
     func evaluated(after found: StoredPartition) throws -> [UInt8] {
         var update = PartitionUpdate(table: table, key: key)
         var current: StoredPartition = found
-        let isSeenByLater: Bool = steps.count > 1 && dependsOnStoredRows
+        let isReadByLaterSteps: Bool = steps.count > 1 && dependsOnStoredRows
         for step in steps {
             let now: Int64 = step.times.nowSeconds
             if !step.plan.staticChanges.isEmpty {
@@ -76,7 +76,7 @@ struct PartitionWork: Sendable {
                 try step.addWork(of: step.plan.regularChanges, over: row ?? [])
                 return current.current(row, now: now)
             }
-            if isSeenByLater { try current.apply(own) }
+            if isReadByLaterSteps { try current.apply(own) }
             update.add(own)
         }
         guard !update.isEmpty else { return [] }
@@ -100,14 +100,14 @@ struct PartitionWork: Sendable {
     func written(
         at timestamp: Int64, tie: UInt64, _ entropy: any Entropy, isDecided: Bool = false
     ) -> PartitionWork {
-        let places = TimeUUIDSource(from: timestamp, tie: tie, entropy: entropy)
+        let listPathSource = TimeUUIDSource(from: timestamp, tie: tie, entropy: entropy)
         var work: PartitionWork = self
         work.steps = steps.map { step in
             var times = WriteTimes(
                 timestamp: timestamp, timeToLive: step.times.timeToLive, nowSeconds: step.times.nowSeconds)
             times.isFromBallot = isDecided
             var written = ModificationExecution(plan: step.plan, bindings: step.bindings, times: times)
-            written.listPathSource = places
+            written.listPathSource = listPathSource
             return written
         }
         return work

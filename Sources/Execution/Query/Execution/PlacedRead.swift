@@ -65,7 +65,7 @@ extension ReadProxy {
         _ commands: [ReadCommand], of table: CompiledTable, _ level: Consistency
     ) throws -> [PlacedRead] {
         let parts: [PlacedRead] = try placed(commands, of: table)
-        try checkReaders(parts, level)
+        try checkLiveReplicas(parts, level)
         return parts
     }
 
@@ -85,7 +85,7 @@ extension ReadProxy {
         return parts
     }
 
-    private func checkReaders(_ parts: [PlacedRead], _ level: Consistency) throws {
+    private func checkLiveReplicas(_ parts: [PlacedRead], _ level: Consistency) throws {
         var seen: Set<ObjectIdentifier> = []
         for part in parts where seen.insert(ObjectIdentifier(part.plan)).inserted {
             let alive: UInt64 = part.plan.alive(coordination.view.liveness)

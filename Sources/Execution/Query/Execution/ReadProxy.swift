@@ -70,15 +70,15 @@ final class ReadProxy: @unchecked Sendable {
         var found = StoredPartition()
         var command: ReadCommand? = StoredPartition.command(key, clustering: clustering)
         let now: Int64 = host.time.wallSeconds
-        while let wanted = command {
+        while let remaining = command {
             let request = PageRequest(
-                table: table.definition.id, command: wanted, nowSeconds: now,
+                table: table.definition.id, command: remaining, nowSeconds: now,
                 graceStart: table.definition.options.graceStart(at: now),
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
             // The page is in memory, so the cursor never blocks.
             _ = try found.consume(page.cursor(isReversed: false))
-            command = page.covered.map { wanted.after($0) }
+            command = page.covered.map { remaining.after($0) }
             if command?.slices.isEmpty == true { break }
         }
         return found
@@ -94,13 +94,13 @@ final class ReadProxy: @unchecked Sendable {
         _ timeout: Duration?, _ trace: RequestTrace?
     ) async throws -> MergedPage {
         let shard: Int = group.slices.shard(of: token)
-        if shard == index { return try await serialPageHere(request, of: key, token, level, table, timeout, trace) }
+        if shard == index { return try await serialPageOnShard(request, of: key, token, level, table, timeout, trace) }
         return try await group.run(on: shard) { executor in
-            try await executor.proxy.serialPageHere(request, of: key, token, level, table, timeout, trace)
+            try await executor.proxy.serialPageOnShard(request, of: key, token, level, table, timeout, trace)
         }
     }
 
-    private func serialPageHere(
+    private func serialPageOnShard(
         _ request: PageRequest, of key: [UInt8], _ token: Token, _ level: Consistency, _ table: CompiledTable,
         _ timeout: Duration?, _ trace: RequestTrace?
     ) async throws -> MergedPage {

@@ -20,8 +20,8 @@ struct ReadWindow {
     }
 
     /// Creates a window for reads by partition key, assuming one row per partition.
-    init(rows wanted: Int) {
-        count = min(max(1, wanted), ReadWindow.maximumCount)
+    init(rows targetRowCount: Int) {
+        count = min(max(1, targetRowCount), ReadWindow.maximumCount)
     }
 
     /// Updates the window after some parts have been read.
@@ -29,7 +29,7 @@ struct ReadWindow {
     /// - Parameters:
     ///   - rows: the total number of rows found so far.
     ///   - missing: the number of rows still needed to fill the page.
-    mutating func note(parts: Int, rows: Int, missing: Int) {
+    mutating func record(parts: Int, rows: Int, missing: Int) {
         requestedCount += parts
         rowCount = rows
         guard rowCount > 0 else {

@@ -50,13 +50,13 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Where the first page of a part comes from.
     private enum PageSource: Sendable {
         case found(SizedPage)
-        case alone(LoopWork<SizedPage, any Error>)
+        case single(LoopWork<SizedPage, any Error>)
         case group(LoopWork<[PageSource], any Error>, index: Int)
 
         func page() async throws -> SizedPage {
             switch self {
             case .found(let page): page
-            case .alone(let work): try await work.value()
+            case .single(let work): try await work.value()
             case .group(let work, let index): try await work.value()[index].page()
             }
         }
@@ -88,7 +88,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 next = 0
             }
             if run.isPageFull, next < parts.count { return }
-            window.note(parts: count, rows: run.rowCount, missing: run.missingRowCount)
+            window.record(parts: count, rows: run.rowCount, missing: run.missingRowCount)
         }
         read.isComplete = true
     }
@@ -101,14 +101,14 @@ final class ReplicaPageRead: @unchecked Sendable {
         if parts.count == 1, let only = parts.first {
             return try await consume(only) { try await self.firstPage(only, byteLimit, passed: passed) }
         }
-        let wantedCount: Int = run.wantedRowCount
+        let targetRowCount: Int = run.rowCountToFetch
         let sources: [PageSource] = start(parts, byteLimit, passed: passed)
         for (offset, (part, source)) in zip(parts, sources).enumerated() {
             let progress: Progress = try await consume(part) {
                 do {
                     return try await source.page()
                 } catch let error as CQLError
-                    where TombstoneReport.isCause(of: error) && self.run.wantedRowCount < wantedCount
+                    where TombstoneReport.isCause(of: error) && self.run.rowCountToFetch < targetRowCount
                 {
                     // The tombstones may be beyond the rows that are still needed.
                     return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
@@ -118,7 +118,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                     self.trace?.add("A concurrent read has failed: reading its partition or range alone")
                     do {
                         return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
-                    } catch let again as CQLError where ReplicaPageRead.mayBeCongestion(again) { throw failure }
+                    } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) { throw failure }
                 }
             }
             switch progress {
@@ -153,7 +153,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     }
 
     private func start(_ part: PlacedRead, _ byteLimit: Int, passed: Int) -> PageSource {
-        .alone(
+        .single(
             LoopWork("read from replicas", on: proxy.loop, of: proxy.host) { [self] in
                 try await firstPage(part, byteLimit, passed: passed)
             })
@@ -243,35 +243,35 @@ final class ReplicaPageRead: @unchecked Sendable {
     }
 
     /// Detects a short read: a single-partition page that hit a replica's row limit with too few live rows.
-    private func isShort(_ page: MergedPage, of request: PageRequest, wanted: Int) throws -> Bool {
+    private func isShort(_ page: MergedPage, of request: PageRequest, target: Int) throws -> Bool {
         guard case .one = request.command.partitions, page.covered?.clustering != nil,
             page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
             page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
         else { return false }
-        return try rowCounts(page).live < wanted
+        return try rowCounts(page).live < target
     }
 
     private func fetch(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
     ) async throws -> MergedPage {
-        var wanted: ReadCommand = command
+        var fullRowCommand: ReadCommand = command
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
-        wanted.columns = nil
+        fullRowCommand.columns = nil
         var request = PageRequest(
-            table: table.definition.id, command: wanted, nowSeconds: run.now,
+            table: table.definition.id, command: fullRowCommand, nowSeconds: run.now,
             graceStart: table.definition.options.graceStart(at: run.now),
-            rowLimit: min(run.wantedRowCount, sizing.rowLimit),
+            rowLimit: min(run.rowCountToFetch, sizing.rowLimit),
             byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: passed))
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
-        let wantedCount: Int = request.rowLimit
+        let targetRowCount: Int = request.rowLimit
         while true {
             try read.cancellation?.check()
             let page: MergedPage = try await send(request, for: part)
-            guard request.rowLimit < SelectRun.largestInnerPageSize, try isShort(page, of: request, wanted: wantedCount)
+            guard request.rowLimit < SelectRun.maximumInnerPageSize, try isShort(page, of: request, target: targetRowCount)
             else { return page }
             // Restart from the same position. Reading only the rest could see a later state and miss half a batch.
-            request.rowLimit = min(SelectRun.largestInnerPageSize, request.rowLimit * 4)
+            request.rowLimit = min(SelectRun.maximumInnerPageSize, request.rowLimit * 4)
             trace?.add("Short read: reading again with a limit of \(request.rowLimit) rows")
         }
     }
@@ -304,7 +304,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 if run.isPageFull { return .satisfied }
                 command = rest
                 var sizing: PageSizing = sized.sizing
-                sizing.note(rowCount: run.rowCount - earlierRowCount, skipsRest: run.needsNoMoreOfPartition)
+                sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
                 sized = try await self.page(
                     part, command, sizing, ReadWindow.byteLimit(of: 1), passed: run.tombstones.pageCount)
             }
@@ -314,7 +314,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Returns the unread remainder of a command, or nil if there is none.
     private func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
         guard var mark = covered else { return nil }
-        if run.needsNoMoreOfPartition, mark.key.withUnsafeBytes({ run.held.hasKey($0) }) { mark.clustering = nil }
+        if run.canSkipRestOfPartition, mark.key.withUnsafeBytes({ run.held.hasKey($0) }) { mark.clustering = nil }
         if case .one = command.partitions, mark.clustering == nil { return nil }
         let rest: ReadCommand = command.after(mark)
         if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }

@@ -18,7 +18,7 @@ final class RowPrefilter {
         /// The mask that makes those bytes compare as an unsigned integer, and the operand's masked bytes.
         let sign: UInt64
         let prefix: UInt64
-        /// Its index in `wanted`.
+        /// Its index in `operands`.
         let operandIndex: Int
 
         init(_ column: CompiledColumn, _ comparison: ComparisonOperator, _ value: [UInt8], operandIndex: Int) {
@@ -37,7 +37,7 @@ final class RowPrefilter {
 
     /// Sorted by column ID.
     private var comparisons: [Comparison] = []
-    private var wanted: [(form: ByteComparableEncoding, value: [UInt8])] = []
+    private var operands: [(form: ByteComparableEncoding, value: [UInt8])] = []
 
     /// Returns nil unless a filter compares a regular column whose values are returned exactly as stored.
     init?(_ filters: [Filter], _ bindings: Bindings) {
@@ -55,8 +55,8 @@ final class RowPrefilter {
             for (comparison, expression) in checks {
                 // The filter itself reports the error.
                 guard let value = try? filter.required(expression, bindings) else { return nil }
-                comparisons.append(Comparison(column, comparison, value, operandIndex: wanted.count))
-                wanted.append((ByteComparableEncoding(column.type), value.map(\.self)))
+                comparisons.append(Comparison(column, comparison, value, operandIndex: operands.count))
+                operands.append((ByteComparableEncoding(column.type), value.map(\.self)))
             }
         }
         if comparisons.isEmpty { return nil }
@@ -99,6 +99,6 @@ final class RowPrefilter {
     @inline(never)
     private func order(_ value: UnsafeRawPointer, _ byteCount: Int, against operandIndex: Int) -> Int {
         let bytes = UnsafeRawBufferPointer(start: value, count: byteCount)
-        return wanted[operandIndex].value.withUnsafeBytes { wanted[operandIndex].form.order(bytes.bytes, $0.bytes) }
+        return operands[operandIndex].value.withUnsafeBytes { operands[operandIndex].form.order(bytes.bytes, $0.bytes) }
     }
 }

@@ -148,7 +148,7 @@ final class RowProjection {
         _ rows: UnsafeBufferPointer<RowBatch.Row>, of cellCount: Int, _ writer: inout ByteWriter,
         _ putKey: (RowBatch.Row, ReservedBytes) -> ReservedBytes?
     ) -> Int {
-        let spare: Int = 20 &+ cellCount &* RowProjection.longestStep
+        let spare: Int = 20 &+ cellCount &* RowProjection.maximumCellByteCount
         var room: ReservedBytes = writer.room(for: spare)
         let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- spare)
         let heads = UnsafePointer<UInt64>(self.heads)
@@ -215,10 +215,10 @@ final class RowProjection {
     }
 
     /// A cell header plus the largest length that its last byte can encode.
-    private static var longestStep: Int { 4 + 255 }
+    private static var maximumCellByteCount: Int { 4 + 255 }
 
     /// Copies all cells with one final check instead of two per cell. An unexpected row makes the walk overshoot, so
-    /// `room` must have `longestStep` spare bytes per cell.
+    /// `room` must have `maximumCellByteCount` spare bytes per cell.
     @inline(__always)
     private static func copyCells(
         _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedBytes

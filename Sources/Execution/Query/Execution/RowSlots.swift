@@ -82,7 +82,7 @@ public final class RowSlots {
         let span = unsafe RawSpan(_unsafeBytes: bytes)
         var reader = try RowReader(span)
         if let marker = reader.marker, marker.isLive(at: now) { isLive = true }
-        if keepsWritten { try readWritten(span) }
+        if keepsWritten { try readWrittenKeys(span) }
         if !hasReaddedColumns { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
         while let cell = try reader.next() {
             guard cell.isLive(at: now) else {
@@ -183,7 +183,7 @@ public final class RowSlots {
         assembled.write(normal)
     }
 
-    private func readWritten(_ span: RawSpan) throws(DecodingError) {
+    private func readWrittenKeys(_ span: RawSpan) throws(DecodingError) {
         written.removeAll(keepingCapacity: true)
         var reader = try RowReader(span)
         while let cell = try reader.next() {

@@ -88,8 +88,8 @@ final class SelectRead: @unchecked Sendable {
             try addPartitions(keys, slices, resuming)
         } else {
             // Without clustering columns a row is its entire partition, and entire partitions are read in batches.
-            let wanted: [ClusteringSlice] = plan.isScan && plan.table.clustering.isEmpty ? [.everything] : slices
-            try addRange(try plan.restrictions.tokenRange(bindings), wanted, resuming)
+            let rangeSlices: [ClusteringSlice] = plan.isScan && plan.table.clustering.isEmpty ? [.everything] : slices
+            try addRange(try plan.restrictions.tokenRange(bindings), rangeSlices, resuming)
         }
     }
 
@@ -168,7 +168,7 @@ final class SelectRead: @unchecked Sendable {
 
     private func command(_ partitions: PartitionRange, _ slices: [ClusteringSlice]) -> ReadCommand {
         ReadCommand(
-            partitions: partitions, slices: slices, isReversed: plan.isReversed, columns: plan.wantedColumns)
+            partitions: partitions, slices: slices, isReversed: plan.isReversed, columns: plan.fetchedColumnIDs)
     }
 
     /// Returns the part of the slices that follows the row at `mark`.
@@ -190,19 +190,19 @@ final class SelectRead: @unchecked Sendable {
     var readAheadEnd: Int { commands.count - (endsInside ? 1 : 0) }
 
     /// Returns whether the partitions from this index on are independent, and so may be read concurrently.
-    func canReadAhead(from place: Int) -> Bool {
-        guard !plan.isAggregate, !plan.sortsRows, readAheadEnd - place > 1,
-            place > 0 || !isResuming && !run.isInsidePartition
+    func canReadAhead(from commandIndex: Int) -> Bool {
+        guard !plan.isAggregate, !plan.sortsRows, readAheadEnd - commandIndex > 1,
+            commandIndex > 0 || !isResuming && !run.isInsidePartition
         else {
             return false
         }
-        if case .one = commands[place].partitions { return true }
+        if case .one = commands[commandIndex].partitions { return true }
         return false
     }
 
     /// Returns whether a command is a range whose shards can aggregate their rows independently.
-    func canAggregateByShard(_ place: Int) -> Bool {
-        guard case .range = commands[place].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
+    func canAggregateByShard(_ commandIndex: Int) -> Bool {
+        guard case .range = commands[commandIndex].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
             return false
         }
         return !run.isInsidePartition && run.group?.isMergeable ?? false
@@ -241,9 +241,9 @@ final class SelectRead: @unchecked Sendable {
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
             switch progress {
             case .finished, .pageIsFull:
-                noteEnd(of: cursor, run, rowCount, tombstoneCount)
+                recordEnd(of: cursor, run, rowCount, tombstoneCount)
                 // Yield if the last row was expensive, because the next cursor may follow immediately.
-                if run.takeWorkSteps() >= SelectRun.stepsPerYield { await Task.yield() }
+                if run.drainWorkSteps() >= SelectRun.stepsPerYield { await Task.yield() }
                 return progress == .pageIsFull
             case .yielding:
                 try beforeWaiting()
@@ -261,7 +261,7 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
-    private func noteEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {
+    private func recordEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {
         cursor.recordCompletion(rows: run.rowCount - rowCount, tombstones: run.tombstoneCount - tombstoneCount)
     }
 

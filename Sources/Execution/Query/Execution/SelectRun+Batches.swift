@@ -13,7 +13,7 @@ extension SelectRun {
         let batch: RowBatch = self.batch
         try cursor.fill(batch, limit: plan.returnsEveryRow ? missingRowCount : batchRowLimit, now: now)
         var remainingRows: UnsafeBufferPointer<RowBatch.Row> = batch.rows
-        batchSchedule.noteAttempt(rowCount: remainingRows.count)
+        batchSchedule.recordAttempt(rowCount: remainingRows.count)
         while let first = remainingRows.first {
             if batch.arePartitions {
                 try leavePartition()
@@ -23,10 +23,10 @@ extension SelectRun {
                 break
             }
             if let count = prefilter?.countRejected(remainingRows), count > 0 {
-                partition.noteRow()
+                partition.recordRow()
                 if group != nil { tombstones.countAggregatedRows(count) }
                 if batch.arePartitions {
-                    partition.notePrefiltered(upTo: Token(ofKey: remainingRows[count - 1].key.bytes))
+                    partition.recordPrefiltered(upTo: Token(ofKey: remainingRows[count - 1].key.bytes))
                 }
                 stepCount += 1 + count / 8
                 remainingRows = UnsafeBufferPointer(rebasing: remainingRows[count...])
@@ -37,16 +37,16 @@ extension SelectRun {
             if count == 0, batch.arePartitions {
                 try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
             }
-            let goesOn: Bool = count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
-            guard goesOn else { return isDone ? .finished : .pageIsFull }
-            stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeWorkSteps()
+            let shouldContinue: Bool = count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
+            guard shouldContinue else { return isDone ? .finished : .pageIsFull }
+            stepCount += 1 + count / 16 + (rows.count - start) >> 12 + drainWorkSteps()
             remainingRows = UnsafeBufferPointer(rebasing: remainingRows[max(1, count)...])
         }
         return nil
     }
 
     /// Resets the work meter and returns its cost in steps. A batch cannot yield, so an expensive row disables batches.
-    func takeWorkSteps() -> Int {
+    func drainWorkSteps() -> Int {
         let count: Int = bindings.work.reset() >> 13
         if count >= SelectRun.stepsPerYield { batchSchedule.disable() }
         return count
@@ -61,17 +61,17 @@ extension SelectRun {
             group.count(rows: count)
             tombstones.countAggregatedRows(count)
         } else if let projection {
-            let wanted: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
+            let rowLimit: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
             reserve(rowCount: batch.count)
             count = try projection.write(
-                UnsafeBufferPointer(rebasing: batch.prefix(max(0, wanted))), key: arePartitions ? nil : held.key,
+                UnsafeBufferPointer(rebasing: batch.prefix(max(0, rowLimit))), key: arePartitions ? nil : held.key,
                 to: &rows,
                 byteLimit: min(limits.pageByteCount, SelectRun.maximumByteCount))
             guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
             limits.countRows(count, arePartitions: arePartitions)
         }
         guard count > 0 else { return 0 }
-        partition.noteRow()
+        partition.recordRow()
         last.set(arePartitions ? batch[count - 1].key : held.key, batch[count - 1].clustering)
         return count
     }
@@ -101,7 +101,7 @@ struct BatchSchedule {
     mutating func countStep() { stepsUntilAttempt &-= 1 }
 
     /// Records an attempt, which has failed unless it returned several rows.
-    mutating func noteAttempt(rowCount: Int) {
+    mutating func recordAttempt(rowCount: Int) {
         stepsUntilAttempt = rowCount > 1 ? 0 : backoff
         backoff = rowCount > 1 ? 1 : min(backoff * 2, BatchSchedule.maximumBackoff)
     }

@@ -4,7 +4,7 @@ import Storage
 /// A cursor exposes all of a partition's range tombstones, but only those that a page reaches count against its limit.
 extension SelectRun {
     /// Records the range tombstones of the partition that the cursor has entered.
-    func noteRanges(of cursor: ReadCursor) {
+    func recordRangeTombstones(of cursor: ReadCursor) {
         if rangesAhead.isEmpty, cursor.rangeDeletions.isEmpty { return }
         let graceStart: Int64 = position.regulars.graceStart(at: now)
         rangesAhead = cursor.rangeDeletions.filter { $0.deletion.localSeconds >= graceStart }

@@ -51,7 +51,7 @@ package final class SelectRun: @unchecked Sendable {
     /// The cost of each partition in steps, excluding its rows.
     var partitionStepCount: Int = 0
 
-    static var largestInnerPageSize: Int { internalLimit(5_000, small: 5) }
+    static var maximumInnerPageSize: Int { internalLimit(5_000, small: 5) }
     /// The largest result of one page, in bytes.
     static let maximumByteCount = 256 << 20
     /// The number of cursor steps between yields to the event loop: well below 0.1 ms of work for small rows.
@@ -74,7 +74,7 @@ package final class SelectRun: @unchecked Sendable {
             limit: limit, perPartitionLimit: perPartitionLimit, resuming: resuming)
         self.tombstoneLimit = tombstones
         self.tombstones = TombstoneCounter(
-            innerPageSize: min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.largestInnerPageSize))
+            innerPageSize: min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.maximumInnerPageSize))
         self.resumedKey = resuming.flatMap { $0.rowMark.isEmpty ? nil : $0.partitionKey }
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
     }
@@ -134,22 +134,22 @@ package final class SelectRun: @unchecked Sendable {
                 if isFull { return .pageIsFull }
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
-                noteRanges(of: cursor)
-                stepCount &+= partitionStepCount &+ takeWorkSteps()
+                recordRangeTombstones(of: cursor)
+                stepCount &+= partitionStepCount &+ drainWorkSteps()
             case .row:
                 let start: Int = rows.count
                 if try !consumeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
                 // A large result, such as the digits of a huge number, took long to compute.
-                stepCount &+= (rows.count &- start) >> 12 &+ takeWorkSteps()
+                stepCount &+= (rows.count &- start) >> 12 &+ drainWorkSteps()
             }
         }
         return .yielding
     }
 
     /// The number of rows to ask for in one request.
-    var wantedRowCount: Int {
+    var rowCountToFetch: Int {
         let isOpen: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
-        return isOpen ? SelectRun.largestInnerPageSize : min(max(1, missingRowCount), SelectRun.largestInnerPageSize)
+        return isOpen ? SelectRun.maximumInnerPageSize : min(max(1, missingRowCount), SelectRun.maximumInnerPageSize)
     }
 
     /// Whether a row count (the page size or LIMIT) can end the read early.
@@ -163,9 +163,9 @@ package final class SelectRun: @unchecked Sendable {
         if plan.restrictions.namesPartitions { tombstones.beginPage() }
     }
 
-    /// Returns how many tombstones a replica may scan for `wantedRowCount` rows, or nil for no limit.
+    /// Returns how many tombstones a replica may scan for `rowCountToFetch` rows, or nil for no limit.
     func replicaTombstoneLimit(after passed: Int) -> Int? {
-        tombstones.replicaLimit(tombstoneLimit, rowCount: wantedRowCount, after: passed)
+        tombstones.replicaLimit(tombstoneLimit, rowCount: rowCountToFetch, after: passed)
     }
 
     var isFull: Bool { limits.isFull(byteCount: rows.count) }
@@ -185,7 +185,7 @@ package final class SelectRun: @unchecked Sendable {
     /// Continues the partition in which the last cursor ended.
     private func resume(_ cursor: ReadCursor) {
         partition.resume()
-        if partition.isSkipped { cursor.skipPartition() } else { noteRanges(of: cursor) }
+        if partition.isSkipped { cursor.skipPartition() } else { recordRangeTombstones(of: cursor) }
     }
 
     private func skipPartition(_ cursor: ReadCursor) {
@@ -204,7 +204,7 @@ package final class SelectRun: @unchecked Sendable {
     var isInsidePartition: Bool { partition.isSuspended }
 
     /// Whether the rest of the partition in which the last cursor ended can be skipped.
-    var needsNoMoreOfPartition: Bool { partition.isSuspended && (partition.isSkipped || limits.isPartitionDone) }
+    var canSkipRestOfPartition: Bool { partition.isSuspended && (partition.isSkipped || limits.isPartitionDone) }
 
     /// Processes one row. Returns false if the page is full or the limit is reached.
     func consumeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
@@ -224,7 +224,7 @@ package final class SelectRun: @unchecked Sendable {
             return true
         }
         if group != nil { tombstones.countAggregatedRows(1) }
-        partition.noteRow()
+        partition.recordRow()
         guard try matchesFilters() else { return true }
         if limits.isPartitionDone {
             skipPartition(cursor)

@@ -7,7 +7,7 @@ import Primitives
 
 /// USING TIMEOUT: a request's own limit, which replaces the configured timeouts.
 extension ShardExecutor {
-    private static var longestTimeout: Duration { .seconds(24 * 60 * 60) }
+    private static var maximumTimeout: Duration { .seconds(24 * 60 * 60) }
 
     /// Returns the shortest of the statement's and the request's timeouts, or nil if there is none.
     package func requestedTimeout(
@@ -37,7 +37,7 @@ extension ShardExecutor {
             throw .invalid(message: "Timeout values cannot have granularity finer than milliseconds")
         }
         let timeout: Duration = .nanoseconds(duration.nanoseconds)
-        guard timeout <= longestTimeout else { throw .invalid(message: "Timeout values cannot be longer than 24h") }
+        guard timeout <= maximumTimeout else { throw .invalid(message: "Timeout values cannot be longer than 24h") }
         return timeout
     }
 }

@@ -190,15 +190,15 @@ public final class ShardExecutor: @unchecked Sendable {
         try rejectWriteIfStale(context)
         if let kind { try BatchRules.check(kind, statements.map(\.plan), hasTimestamp: false) }
         let isConditional: Bool = statements.contains { $0.plan.condition.isPresent }
-        var works: [PartitionWork] = []
-        defer { if let kind { requests.noteBatch(kind.statisticsIndex, partitions: works.count) } }
+        var workItems: [PartitionWork] = []
+        defer { if let kind { requests.recordBatch(kind.statisticsIndex, partitions: workItems.count) } }
         var warnings: [String] = []
         if isGuarded {
-            warnings = try admitWrites(statements, kind, isConditional: isConditional, context, into: &works)
+            warnings = try admitWrites(statements, kind, isConditional: isConditional, context, into: &workItems)
         } else {
-            try writer.partition(statements, kind, isConditional: isConditional, context, into: &works)
+            try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems)
         }
-        return try await writer.modify(works, kind, isConditional: isConditional, context).prepending(warnings)
+        return try await writer.modify(workItems, kind, isConditional: isConditional, context).prepending(warnings)
     }
 
     private func changeSchema(
@@ -221,10 +221,10 @@ public final class ShardExecutor: @unchecked Sendable {
     private func changeAccess(
         _ statement: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
-        guard let actor = context.login?.principal, let changes = node.roleChanges else { throw Principal.anonymous }
-        if let rows = try changes.list(statement, by: actor, keyspace: keyspace, catalog.schema) { return rows }
+        guard let principal = context.login?.principal, let changes = node.roleChanges else { throw Principal.anonymous }
+        if let rows = try changes.list(statement, by: principal, keyspace: keyspace, catalog.schema) { return rows }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "change of roles") {
-            try await changes.apply(statement, by: actor, keyspace: keyspace)
+            try await changes.apply(statement, by: principal, keyspace: keyspace)
         }
         if let result { return result }
         throw CQLError.serverError(

@@ -59,11 +59,11 @@ final class ShardReader: @unchecked Sendable {
 
     /// - Parameters:
     ///   - text: the statement, for use in warnings.
-    ///   - trustsOwnCopy: false after a read of the local SSTables has failed.
+    ///   - mayScanLocally: false after a read of the local SSTables has failed.
     func select(
-        _ asked: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String, trustsOwnCopy: Bool = true
+        _ requestedPlan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String, mayScanLocally: Bool = true
     ) async throws -> QueryResult {
-        let plan: SelectPlan = try context.visible(asked)
+        let plan: SelectPlan = try context.visible(requestedPlan)
         let bindings = self.bindings(values, context)
         let read: SelectRead = try makeRead(plan, bindings, context)
         if read.isEmpty {
@@ -71,12 +71,12 @@ final class ShardReader: @unchecked Sendable {
             try read.run.finish()
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
-        read.mayScanLocalReplica = trustsOwnCopy && plan.isScan && context.trace == nil && store.log.failure == nil
+        read.mayScanLocalReplica = mayScanLocally && plan.isScan && context.trace == nil && store.log.failure == nil
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         do {
             try await execute(read, plan, bindings, context)
         } catch is StorageError where read.scansLocalReplica {
-            return try await select(asked, values, context, text: text, trustsOwnCopy: false)
+            return try await select(requestedPlan, values, context, text: text, mayScanLocally: false)
         } catch {
             if TombstoneReport.isCause(of: error) {
                 node.noteTombstones(TombstoneReport(read, plan, context, isFailure: true))
@@ -85,12 +85,12 @@ final class ShardReader: @unchecked Sendable {
         }
         if let placement, hasLostRanges(of: plan.table, since: placement) {
             context.trace?.add("This node has handed ranges over during the read: reading again")
-            return try await select(asked, values, context, text: text, trustsOwnCopy: trustsOwnCopy)
+            return try await select(requestedPlan, values, context, text: text, mayScanLocally: mayScanLocally)
         }
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
         if !warnings.isEmpty { node.noteTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
-        let ofScores: [String] = read.run.bindings.texts?.warnings ?? []
-        return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + ofScores)
+        let scoringWarnings: [String] = read.run.bindings.texts?.warnings ?? []
+        return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + scoringWarnings)
     }
 
     /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
@@ -222,14 +222,14 @@ final class ShardReader: @unchecked Sendable {
         async throws -> Bool
     {
         var byShard: [[Int]] = Array(repeating: [], count: group.executors.count)
-        for place in window {
-            byShard[read.commands[place].partitions.shards(group.slices).lowerBound].append(place)
+        for commandIndex in window {
+            byShard[read.commands[commandIndex].partitions.shards(group.slices).lowerBound].append(commandIndex)
         }
         var parts: [PartitionPart] = []
         for found in try await group.run(
             byShard, from: index,
-            { executor, places in
-                try await executor.reader.readParts(read, plan, places, trace)
+            { executor, commandIndexes in
+                try await executor.reader.readParts(read, plan, commandIndexes, trace)
             })
         {
             parts += found
@@ -248,14 +248,14 @@ final class ShardReader: @unchecked Sendable {
     }
 
     /// Aggregates a range on all its shards concurrently.
-    private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ place: Int, _ trace: RequestTrace?)
+    private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ commandIndex: Int, _ trace: RequestTrace?)
         async throws
     {
-        let shards: ClosedRange<Int> = read.commands[place].partitions.shards(group.slices)
+        let shards: ClosedRange<Int> = read.commands[commandIndex].partitions.shards(group.slices)
         trace?.add("Aggregating on \(shards.count) shards at once")
         let found: [(shard: Int, parts: [PartitionPart])] = try await group.run(
-            group.executors.indices.map { shards.contains($0) ? [place] : [] }, from: index
-        ) { executor, places in (executor.index, try await executor.reader.readParts(read, plan, places, trace)) }
+            group.executors.indices.map { shards.contains($0) ? [commandIndex] : [] }, from: index
+        ) { executor, commandIndexes in (executor.index, try await executor.reader.readParts(read, plan, commandIndexes, trace)) }
         for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
             try read.run.mergeAggregates(part.run)
         }
@@ -270,28 +270,28 @@ final class ShardReader: @unchecked Sendable {
     }
 
     private func readParts(
-        _ read: SelectRead, _ plan: SelectPlan, _ places: [Int], _ trace: RequestTrace?
+        _ read: SelectRead, _ plan: SelectPlan, _ commandIndexes: [Int], _ trace: RequestTrace?
     ) async throws -> [PartitionPart] {
         guard let table = store.table(plan.table.definition.id) else {
             throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
         }
-        trace?.addSSTables(places.map { read.commands[$0] }, of: table)
+        trace?.addSSTables(commandIndexes.map { read.commands[$0] }, of: table)
         var parts: [PartitionPart] = []
-        for place in places {
+        for commandIndex in commandIndexes {
             let run: SelectRun = read.run.makePart()
-            let cursor: ReadCursor = table.cursor(read.commands[place])
+            let cursor: ReadCursor = table.cursor(read.commands[commandIndex])
             let isCut: Bool
             do {
                 isCut = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
             } catch {
                 if plan.isAggregate { throw error }
                 // The cause may be beyond the end of the page. If not, the sequential read fails too.
-                let unread: ArraySlice<Int> = places.dropFirst(parts.count)
+                let unread: ArraySlice<Int> = commandIndexes.dropFirst(parts.count)
                 return parts + unread.map { PartitionPart(commandIndex: $0, run: read.run.makePart(), isCut: true) }
             }
             try await waitUntilDurable(read, cursor.lastPosition)
             // A truncated part is read again, so drop its rows, which may be very large.
-            parts.append(PartitionPart(commandIndex: place, run: isCut ? read.run.makePart() : run, isCut: isCut))
+            parts.append(PartitionPart(commandIndex: commandIndex, run: isCut ? read.run.makePart() : run, isCut: isCut))
         }
         return parts
     }

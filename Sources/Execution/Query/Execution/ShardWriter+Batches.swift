@@ -10,10 +10,10 @@ import Storage
 extension ShardWriter {
     /// Stores a batch in the batch log of other nodes until it is fully written, which makes it atomic.
     func writeLogged(
-        _ works: [PartitionWork], _ level: Consistency, _ ticket: WriteTicket, _ deadline: Deadline,
+        _ workItems: [PartitionWork], _ level: Consistency, _ ticket: WriteTicket, _ deadline: Deadline,
         _ trace: RequestTrace?
     ) async throws {
-        let writes: [PartitionWrite] = try await encoded(works, level, deadline, trace)
+        let writes: [PartitionWrite] = try await encoded(workItems, level, deadline, trace)
         let limit: Int = store.log.mutationLimit
         // The batch log stores the batch as one mutation.
         let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
@@ -27,16 +27,16 @@ extension ShardWriter {
 
     /// Encodes a batch's mutations. Those that need a read-before-write are encoded on their partition's shard.
     private func encoded(
-        _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
+        _ workItems: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {
         var writes: [PartitionWrite] = []
-        for work in works where !work.needsRead {
+        for work in workItems where !work.needsRead {
             try add(work.encoded(after: StoredPartition()), of: work, to: &writes)
         }
-        let reading: [PartitionWork] = works.filter(\.needsRead)
+        let reading: [PartitionWork] = workItems.filter(\.needsRead)
         guard !reading.isEmpty else { return writes }
-        let read: [[PartitionWrite]] = try await group.run(byShard(reading), from: index) { executor, works in
-            try await executor.writer.encodedAfterReading(works, level, deadline, trace)
+        let read: [[PartitionWrite]] = try await group.run(byShard(reading), from: index) { executor, workItems in
+            try await executor.writer.encodedAfterReading(workItems, level, deadline, trace)
         }
         return writes + read.flatMap { $0 }
     }
@@ -44,10 +44,10 @@ extension ShardWriter {
     /// Encodes the mutations after reading, without holding partition locks until the batch is written. Locks would not
     /// stop other coordinators, and batches that hold some partitions while waiting for others could deadlock.
     private func encodedAfterReading(
-        _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
+        _ workItems: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {
         var writes: [PartitionWrite] = []
-        for work in works {
+        for work in workItems {
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")
             }

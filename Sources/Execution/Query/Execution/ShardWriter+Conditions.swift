@@ -22,9 +22,9 @@ struct DecisionLevels: Sendable {
 extension ShardWriter {
     /// Executes statements of which at least one has a condition.
     func modifyConditionally(
-        _ works: [PartitionWork], isBatch: Bool, _ context: RequestContext
+        _ workItems: [PartitionWork], isBatch: Bool, _ context: RequestContext
     ) async throws -> QueryResult {
-        guard let first = works.first, works.count == 1 else {
+        guard let first = workItems.first, workItems.count == 1 else {
             throw CQLError.invalid(message: "Batch with conditions cannot span multiple partitions")
         }
         let levels: DecisionLevels = try decisionLevels(context)
@@ -61,7 +61,7 @@ extension ShardWriter {
         guard store.table(id) != nil else {
             throw CQLError.invalid(message: "table \(work.table.name) does not exist")
         }
-        let afterRanges: Int64 = try await timeAfterRanges(work, levels, trace)
+        let afterRanges: Int64 = try await timestampAfterRangeTombstones(work, levels, trace)
         let now: Int64 = host.time.wallSeconds
         let keys: [[UInt8]] = try work.clusteringKeys()
         // If only static columns matter, the result shows the partition's first row.

@@ -10,14 +10,14 @@ import Storage
 extension ShardWriter {
     /// Updates the counters of all partitions concurrently. Each partition has its own leader replica.
     func writeCounters(
-        _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
+        _ workItems: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
-        try checkLiveReplicas(works, level)
-        guard let first = works.first else { return }
-        if works.count == 1, areOnThisShard(works) { return try await updateCounters(first, level, deadline, trace) }
+        try checkLiveReplicas(workItems, level)
+        guard let first = workItems.first else { return }
+        if workItems.count == 1, areOnThisShard(workItems) { return try await updateCounters(first, level, deadline, trace) }
         let required: Int = try placements.replicaPlan(of: first.table, first.token).writeRule(level).needed
-        let outcomes: [[CQLError?]] = try await group.run(byShard(works), from: index) { executor, works in
-            await executor.writer.updateCountersOnShard(works, level, deadline, trace)
+        let outcomes: [[CQLError?]] = try await group.run(byShard(workItems), from: index) { executor, workItems in
+            await executor.writer.updateCountersOnShard(workItems, level, deadline, trace)
         }
         if let failure = ShardWriter.counterFailure(outcomes.flatMap { $0 }, level, required: required) {
             throw failure
@@ -31,28 +31,28 @@ extension ShardWriter {
     ///
     /// - Parameter outcomes: the error of each partition, or nil if it was updated.
     static func counterFailure(_ outcomes: [CQLError?], _ level: Consistency, required: Int) -> CQLError? {
-        func invitesRetry(_ outcome: CQLError?) -> Bool {
+        func isRetryable(_ outcome: CQLError?) -> Bool {
             switch outcome {
             case .overloaded?, .unavailable?: true
             default: false
             }
         }
         guard let first = outcomes.compactMap({ $0 }).first else { return nil }
-        if !invitesRetry(first) || outcomes.allSatisfy(invitesRetry) { return first }
+        if !isRetryable(first) || outcomes.allSatisfy(isRetryable) { return first }
         return .writeTimeout(.counter, level, received: 0, required: required)
     }
 
     /// Updates counters in this shard's partitions. Returns the error of each partition, or nil for success.
     private func updateCountersOnShard(
-        _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
+        _ workItems: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async -> [CQLError?] {
-        if works.count == 1 {
+        if workItems.count == 1 {
             do {
-                try await updateCounters(works[0], level, deadline, trace)
+                try await updateCounters(workItems[0], level, deadline, trace)
                 return [nil]
             } catch { return [coordination.view.clientError(error)] }
         }
-        let counts: [LoopWork<Void, any Error>] = works.map { work in
+        let counts: [LoopWork<Void, any Error>] = workItems.map { work in
             LoopWork("count in a partition", on: loop, of: host) { [self] in
                 try await updateCounters(work, level, deadline, trace)
             }

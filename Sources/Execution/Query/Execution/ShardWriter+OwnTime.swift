@@ -19,10 +19,10 @@ extension ShardWriter {
 
     /// Makes writes supersede those that this node wrote before its clock was set back. It reads the data to be
     /// overwritten and raises the timestamp if that data is from the future. Other rows get the correct time.
-    func supersedingFutureWrites(_ works: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
-        guard coordination.view.clock.data.givenAhead != nil else { return works }
+    func supersedingFutureWrites(_ workItems: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
+        guard coordination.view.clock.data.givenAhead != nil else { return workItems }
         var written: [PartitionWork] = []
-        for work in works {
+        for work in workItems {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
             let isTimed: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
             guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp)
@@ -31,7 +31,7 @@ extension ShardWriter {
                 continue
             }
             let next: Int64 = try await group.run(on: group.slices.shard(of: work.token)) { executor in
-                try await executor.writer.timeAfter(work, context.consistency, context.timeout, context.trace)
+                try await executor.writer.timestampAfter(work, context.consistency, context.timeout, context.trace)
             }
             written.append(
                 next <= time.timestamp ? work : work.written(at: next, tie: host.entropy.next(), host.entropy))
@@ -41,18 +41,18 @@ extension ShardWriter {
 
     /// Returns the first timestamp after the rows that a lightweight transaction deletes without reading them, or
     /// `.min` if no clock is known to be or have been wrong. Runs on the partition's shard.
-    func timeAfterRanges(_ work: PartitionWork, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws -> Int64
+    func timestampAfterRangeTombstones(_ work: PartitionWork, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws -> Int64
     {
         guard work.deletesRanges else { return .min }
         // The clock notices that it was set back only when it is read.
         _ = dataClock.current
         guard dataClock.givenAhead != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
-        return try await timeAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
+        return try await timestampAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
     }
 
     /// Returns the first timestamp after all data that a request overwrites, read at the write's consistency level.
     /// Runs on the partition's shard.
-    private func timeAfter(
+    private func timestampAfter(
         _ work: PartitionWork, _ level: Consistency, _ timeout: Duration?, _ trace: RequestTrace?
     ) async throws -> Int64 {
         let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
@@ -61,14 +61,14 @@ extension ShardWriter {
         let now: Int64 = host.time.wallSeconds
         var times = StoredTimes()
         var command: ReadCommand? = try work.overwrittenDataRead()
-        while let wanted = command {
+        while let remaining = command {
             let request = PageRequest(
-                table: work.table.definition.id, command: wanted, nowSeconds: now,
+                table: work.table.definition.id, command: remaining, nowSeconds: now,
                 graceStart: work.table.definition.options.graceStart(at: now),
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await proxy.page(request, plan, readLevel, work.table, deadline, trace)
             try times.add(page)
-            command = page.covered.map { wanted.after($0) }
+            command = page.covered.map { remaining.after($0) }
             if command?.slices.isEmpty == true { break }
         }
         return times.next(static: work.changesStatics, rows: work.changesRows)

@@ -16,12 +16,12 @@ extension ShardWriter {
         let members: [Member] = coordination.view.topology.members
         let views: [UUID] = table.views.dependents.map(\.id)
         // Peers get a slightly shorter timeout, so that the error can name those that did not respond.
-        let answerLimit: Duration = limit - min(limit / 10, .milliseconds(250))
+        let responseTimeout: Duration = limit - min(limit / 10, .milliseconds(250))
         let done: Bool?
         do {
             done = try await host.within(limit, on: loop, "truncate") {
                 try await coordinator.truncate(
-                    table.definition.id, views: views, members: members, timeout: answerLimit)
+                    table.definition.id, views: views, members: members, timeout: responseTimeout)
                 return true
             }
         } catch {

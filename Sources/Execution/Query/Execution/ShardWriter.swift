@@ -52,15 +52,15 @@ final class ShardWriter: @unchecked Sendable {
     /// Binds statements and groups them by partition.
     ///
     /// - Parameters:
-    ///   - works: receives the partitions. After an error it holds those found so far.
+    ///   - workItems: receives the partitions. After an error it holds those found so far.
     ///   - bound: called once for each statement.
     func partition(
         _ statements: [(plan: ModificationPlan, values: [TermValue])], _ kind: BatchStatement.Kind?,
-        isConditional: Bool, _ context: RequestContext, into works: inout [PartitionWork],
+        isConditional: Bool, _ context: RequestContext, into workItems: inout [PartitionWork],
         bound: (ModificationExecution) -> Void = { _ in }
     ) throws {
         let timestamp: Int64 = context.timestamp ?? context.reservedTimestamp ?? dataClock.next()
-        var places: [PartitionWork.PartitionID: Int] = [:]
+        var positions: [PartitionWork.PartitionID: Int] = [:]
         var meter: WorkMeter?
         for statement in statements {
             let plan: ModificationPlan = statement.plan
@@ -72,14 +72,14 @@ final class ShardWriter: @unchecked Sendable {
             }
             if let meter { bindings.work = meter } else { meter = bindings.work }
             let times = try WriteTimes(plan, bindings, defaultTimestamp: timestamp)
-            let isOwn: Bool = context.timestamp == nil && times.usesDefaultTimestamp
-            if !isOwn,
+            let usesServerTimestamp: Bool = context.timestamp == nil && times.usesDefaultTimestamp
+            if !usesServerTimestamp,
                 let violation = timestampLimit.violation(times.timestamp, now: host.time.wallMicroseconds, plan.table)
             {
                 group.guardrails.record(violation)
                 throw CQLError.invalid(message: violation.message)
             }
-            if isOwn || isConditional || plan.table.transactionalMode != .off { try checkClock(plan.table) }
+            if usesServerTimestamp || isConditional || plan.table.transactionalMode != .off { try checkClock(plan.table) }
             if case .equal(.documentField(let document, let field))? = plan.restrictions.partitionKey.first {
                 bindings.document = try field.parse(document, bindings)
             }
@@ -101,11 +101,11 @@ final class ShardWriter: @unchecked Sendable {
             }
             for key in keys {
                 let partitionID = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
-                if let known = places[partitionID] {
-                    works[known].steps.append(step)
+                if let known = positions[partitionID] {
+                    workItems[known].steps.append(step)
                 } else {
-                    places[partitionID] = works.count
-                    works.append(PartitionWork(table: plan.table, key: key, steps: [step]))
+                    positions[partitionID] = workItems.count
+                    workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
                 }
             }
         }
@@ -113,23 +113,23 @@ final class ShardWriter: @unchecked Sendable {
 
     /// Writes partitions, within the request's own timeout if it has one.
     func modify(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
+        _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
     ) async throws -> QueryResult {
         guard let timeout = context.timeout else {
-            return try await dispatch(works, kind, isConditional: isConditional, context)
+            return try await dispatch(workItems, kind, isConditional: isConditional, context)
         }
         let result: QueryResult? = try await host.abandoning(after: timeout, on: loop) { [self] in
-            try await dispatch(works, kind, isConditional: isConditional, context)
+            try await dispatch(workItems, kind, isConditional: isConditional, context)
         }
-        guard let result else { throw try abandonedWrite(works, kind, isConditional: isConditional, context) }
+        guard let result else { throw try abandonedWrite(workItems, kind, isConditional: isConditional, context) }
         return result
     }
 
     /// Returns the error for an abandoned write, which may still be applied.
     private func abandonedWrite(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
+        _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
     ) throws(CQLError) -> CQLError {
-        guard let first = works.first else {
+        guard let first = workItems.first else {
             return .writeTimeout(.simple, context.consistency, received: 0, required: 1)
         }
         let level: Consistency = context.consistency
@@ -139,49 +139,49 @@ final class ShardWriter: @unchecked Sendable {
             return coordination.view.cqlError(
                 .outcomeUnknown(context.serialConsistency, received: 0, required: plan.writeRule(quorum).needed))
         }
-        let isSerial: Bool = works.contains { $0.table.transactionalMode != .off }
+        let isSerial: Bool = workItems.contains { $0.table.transactionalMode != .off }
         let batch: WriteKind = kind != .logged ? .unloggedBatch : isSerial ? .batchLog : .batch
-        let written: WriteKind = first.table.isCounter ? .counter : works.count == 1 ? .simple : batch
+        let written: WriteKind = first.table.isCounter ? .counter : workItems.count == 1 ? .simple : batch
         return .writeTimeout(written.writeType, level, received: 0, required: plan.writeRule(level).needed)
     }
 
     private func dispatch(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext,
-        hasPassedGate: Bool = false
+        _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext,
+        isBetweenTruncations: Bool = false
     ) async throws -> QueryResult {
-        if !hasPassedGate, writesToFeed(works) {
-            return try await betweenTruncations(of: works, context) {
-                try await dispatch(works, kind, isConditional: isConditional, context, hasPassedGate: true)
+        if !isBetweenTruncations, writesToFeed(workItems) {
+            return try await betweenTruncations(of: workItems, context) {
+                try await dispatch(workItems, kind, isConditional: isConditional, context, isBetweenTruncations: true)
             }
         }
-        if isConditional { return try await modifyConditionally(works, isBatch: kind != nil, context) }
-        if works.contains(where: { $0.table.transactionalMode != .off }) {
-            return try await writeSerially(works, kind, context)
+        if isConditional { return try await modifyConditionally(workItems, isBatch: kind != nil, context) }
+        if workItems.contains(where: { $0.table.transactionalMode != .off }) {
+            return try await writeSerially(workItems, kind, context)
         }
-        var works: [PartitionWork] = works
-        if context.timestamp == nil { works = try await supersedingFutureWrites(works, context) }
-        return try await writeUnconditionally(works, kind, context)
+        var workItems: [PartitionWork] = workItems
+        if context.timestamp == nil { workItems = try await supersedingFutureWrites(workItems, context) }
+        return try await writeUnconditionally(workItems, kind, context)
     }
 
     /// - Parameter kind: nil for a single statement.
     func writeUnconditionally(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
+        _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
     ) async throws -> QueryResult {
-        var works: [PartitionWork] = works
+        var workItems: [PartitionWork] = workItems
         var warnings: [String] = []
         if let kind {
             var size = BatchSize(limits)
-            for place in works.indices { try size.add(&works[place]) }
-            warnings = size.warnings(works, kind)
-        } else if works.count > 1 {
-            for place in works.indices { try works[place].encodeAhead() }
+            for position in workItems.indices { try size.add(&workItems[position]) }
+            warnings = size.warnings(workItems, kind)
+        } else if workItems.count > 1 {
+            for position in workItems.indices { try workItems[position].encodeAhead() }
         }
-        context.trace?.add("Determining replicas for \(works.count == 1 ? "mutation" : "\(works.count) mutations")")
-        if works.first?.table.isCounter == true {
+        context.trace?.add("Determining replicas for \(workItems.count == 1 ? "mutation" : "\(workItems.count) mutations")")
+        if workItems.first?.table.isCounter == true {
             let deadline = Deadline(configuration.timeouts.counterWrite, requested: context.timeout, host.time)
-            try await writeCounters(works, context.consistency, deadline, context.trace)
+            try await writeCounters(workItems, context.consistency, deadline, context.trace)
         } else {
-            try await write(works, kind, context)
+            try await write(workItems, kind, context)
         }
         return QueryResult(.void, warnings: warnings)
     }
@@ -190,37 +190,37 @@ final class ShardWriter: @unchecked Sendable {
 
     /// Writes to the replicas of all partitions concurrently.
     func write(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
+        _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
     ) async throws {
         let level: Consistency = context.consistency
-        if works.contains(where: \.needsRead) { try ConsistencyCheck.validateReadBeforeWrite(level) }
-        try checkLiveReplicas(works, level)
+        if workItems.contains(where: \.needsRead) { try ConsistencyCheck.validateReadBeforeWrite(level) }
+        try checkLiveReplicas(workItems, level)
         let ticket = WriteTicket(.client, schemaEpoch: context.schemaEpoch)
         let deadline = Deadline(configuration.timeouts.write, requested: context.timeout, host.time)
-        if kind == .logged, works.count > 1 {
-            return try await writeLogged(works, level, ticket, deadline, context.trace)
+        if kind == .logged, workItems.count > 1 {
+            return try await writeLogged(workItems, level, ticket, deadline, context.trace)
         }
-        let kind: WriteKind = works.count <= 1 ? .simple : .unloggedBatch
+        let kind: WriteKind = workItems.count <= 1 ? .simple : .unloggedBatch
         let terms = CoordinatedWriteOptions(
             level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
-        if areOnThisShard(works) { return try await writeOnShard(works, terms) }
-        _ = try await group.run(byShard(works), from: index) { executor, works in
-            try await executor.writer.writeOnShard(works, terms)
+        if areOnThisShard(workItems) { return try await writeOnShard(workItems, terms) }
+        _ = try await group.run(byShard(workItems), from: index) { executor, workItems in
+            try await executor.writer.writeOnShard(workItems, terms)
         }
     }
 
-    func areOnThisShard(_ works: [PartitionWork]) -> Bool { works.allSatisfy { slices.shard(of: $0.token) == index } }
+    func areOnThisShard(_ workItems: [PartitionWork]) -> Bool { workItems.allSatisfy { slices.shard(of: $0.token) == index } }
 
-    func byShard(_ works: [PartitionWork]) -> [[PartitionWork]] {
+    func byShard(_ workItems: [PartitionWork]) -> [[PartitionWork]] {
         var byShard: [[PartitionWork]] = Array(repeating: [], count: group.executors.count)
-        for work in works { byShard[group.slices.shard(of: work.token)].append(work) }
+        for work in workItems { byShard[group.slices.shard(of: work.token)].append(work) }
         return byShard
     }
 
     /// Throws UNAVAILABLE, before anything is written, if any partition has too few live replicas.
-    func checkLiveReplicas(_ works: [PartitionWork], _ level: Consistency) throws {
+    func checkLiveReplicas(_ workItems: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
-        for work in works {
+        for work in workItems {
             let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
             let alive: UInt64 = plan.writable(coordination.view.liveness)
             guard let shortage = plan.writeRule(level).shortage(alive: alive) else { continue }
@@ -229,10 +229,10 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     /// Writes this shard's partitions, and waits until the writes may be acknowledged.
-    private func writeOnShard(_ works: [PartitionWork], _ terms: CoordinatedWriteOptions) async throws {
+    private func writeOnShard(_ workItems: [PartitionWork], _ terms: CoordinatedWriteOptions) async throws {
         let gather = WriteCompletionGroup()
         var last: LogPosition = .start
-        for work in works {
+        for work in workItems {
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")
             }

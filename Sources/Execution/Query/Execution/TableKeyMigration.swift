@@ -125,9 +125,9 @@ private final class TableKeyMigration {
 
     private func moveRow(_ clustering: [UInt8], _ body: [UInt8]) throws {
         let normalized: [UInt8] = try normalizedClustering(clustering)
-        let isElsewhere: Bool = isMoving || normalized != clustering
-        guard let row = try StoredCells(body, columns, now: now, isMoving: isElsewhere),
-            isElsewhere || row.hasMovedElements
+        let hasNewKey: Bool = isMoving || normalized != clustering
+        guard let row = try StoredCells(body, columns, now: now, isMoving: hasNewKey),
+            hasNewKey || row.hasMovedElements
         else { return }
         update.changeRow(clustering: normalized, marker: row.marker, row.cells, timestamp: row.latest)
         latest = max(latest, row.latest)

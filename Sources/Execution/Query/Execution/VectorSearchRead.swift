@@ -57,7 +57,7 @@ final class VectorSearchRead: @unchecked Sendable {
         guard let first = whole.first?.partitions,
             let choice = try await reader.indexChoices(plan, bindings, first).first
         else { return false }
-        return try await search.readIfFew(choice, whole, purpose: "comparing all of their vectors")
+        return try await search.readIfSelective(choice, whole, purpose: "comparing all of their vectors")
     }
 
     /// Reads index candidates until there are enough rows. Returns false if the caller must scan instead.
@@ -81,10 +81,10 @@ final class VectorSearchRead: @unchecked Sendable {
                     index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
                 indexCommand.nearestTo = vector
                 for answer in try await search.responses(to: indexCommand, command) {
-                    guard case .places(let places, let isAll, let reach) = answer else { return false }
-                    isComplete = isComplete && isAll
+                    guard case .places(let rowKeys, let isExhaustive, let reach) = answer else { return false }
+                    isComplete = isComplete && isExhaustive
                     horizon = min(horizon, reach)
-                    let new: [IndexedRowKey] = places.filter { seen.insert($0).inserted }
+                    let new: [IndexedRowKey] = rowKeys.filter { seen.insert($0).inserted }
                     commands += command.rows(at: new, namesPartitions: target.namesPartitions)
                 }
             }

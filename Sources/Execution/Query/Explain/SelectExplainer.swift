@@ -223,14 +223,14 @@ private struct ReadEstimate {
         let bytesPerRow: Double = Double(known.diskByteCount + known.memtableByteCount) / Double(known.rowCount)
         let view: ClusterView = reader.coordination.view
         let share: Double = try reader.proxy.placements.entry(of: table).placement.shares[view.local] ?? 1
-        let rowsOfRing: Double = Double(known.rowCount) * Double(reader.group.executors.count) / max(share, 1e-6)
+        let ringRowCount: Double = Double(known.rowCount) * Double(reader.group.executors.count) / max(share, 1e-6)
         var rows = 0.0
         for command in commands {
             if command.isSingleRow {
                 rows += 1
             } else if case .range(let start, let end) = command.partitions {
                 let tokens: Double = Double(end.token.ordinal &- start.token.ordinal) / 0x1p64
-                rows += rowsOfRing * tokens
+                rows += ringRowCount * tokens
             } else {
                 rows += rowsPerPartition
             }

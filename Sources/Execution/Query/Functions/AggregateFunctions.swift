@@ -25,11 +25,11 @@ package enum AggregateFunctions {
             }
         default:
             let isAverage: Bool = name.name == "avg"
-            if let make = NumberFold.maker(type, isAverage: isAverage) {
+            if let make = NumberFold.factory(type, isAverage: isAverage) {
                 return AggregateFunction("system.\(name.name)", returns: type, make: make)
             }
             let compatible: [CQLType] = Number.types.filter { ScalarFunctions.isAssignable(type, to: $0) }
-            if compatible.count == 1, let make = NumberFold.maker(compatible[0], isAverage: isAverage) {
+            if compatible.count == 1, let make = NumberFold.factory(compatible[0], isAverage: isAverage) {
                 return AggregateFunction("system.\(name.name)", returns: compatible[0], make: make)
             }
             func signatures(_ types: [CQLType]) -> String {

@@ -222,8 +222,8 @@ package enum Arithmetic {
                 throw failure(
                     operation, type, .duration, "The duration must have a millisecond precision. Was: \(duration)")
             }
-            let moment: Int64 = TimeConversion.milliseconds(a, type) ?? 0
-            let moved: Int64 = operation == .add ? duration.added(to: moment) : duration.subtracted(from: moment)
+            let instant: Int64 = TimeConversion.milliseconds(a, type) ?? 0
+            let moved: Int64 = operation == .add ? duration.added(to: instant) : duration.subtracted(from: instant)
             return TimeConversion.bytes(milliseconds: moved, type)
         }
     }

@@ -29,7 +29,7 @@ enum CollectionFunctions {
         }
     }
 
-    private static let wanted: [String: ParameterKind] = [
+    private static let parameterKinds: [String: ParameterKind] = [
         "map_keys": .map, "map_values": .map, "collection_count": .collection, "collection_min": .setOrList,
         "collection_max": .setOrList, "collection_sum": .numbers, "collection_avg": .numbers,
     ]
@@ -38,8 +38,8 @@ enum CollectionFunctions {
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
-        guard let wanted = wanted[name] else { return nil }
-        let shown = "system.\(name)(\(wanted.parameter))"
+        guard let expected = parameterKinds[name] else { return nil }
+        let shown = "system.\(name)(\(expected.parameter))"
         guard arguments.count == 1, let argument = arguments.first else {
             throw .invalid(message: "Invalid number of arguments for function \(shown)")
         }
@@ -50,13 +50,13 @@ enum CollectionFunctions {
                     + "disambiguate")
         }
         let type: CQLType = written.frozen
-        guard wanted.accepts(type) else {
+        guard expected.accepts(type) else {
             throw .invalid(
-                message: "Function system.\(name) requires a \(wanted.rawValue) argument, but found argument "
+                message: "Function system.\(name) requires a \(expected.rawValue) argument, but found argument "
                     + "\(argument.text) of type \(written.cqlName)")
         }
         switch type {
-        case .map(let key, let value, _) where wanted == .map: return mapPart(name, type, key, value)
+        case .map(let key, let value, _) where expected == .map: return mapPart(name, type, key, value)
         case .map where name == "collection_count": return count(name, type)
         case .list, .set: return name == "collection_count" ? count(name, type) : try fold(name, type, type.parts[0])
         default: return nil

@@ -5,18 +5,18 @@ import Primitives
 /// `floor`: rounds a timestamp, date or time down to a multiple of a duration.
 enum FloorFunctions {
     static let all: [ScalarFunction] = [
-        ofMoment(.timestamp, [.timestamp, .duration]),
-        ofMoment(.timestamp, [.timestamp, .duration, .timestamp]),
-        ofMoment(.timestamp, [.timeuuid, .duration]),
-        ofMoment(.timestamp, [.timeuuid, .duration, .timestamp]),
-        ofMoment(.date, [.date, .duration]),
-        ofMoment(.date, [.date, .duration, .date]),
-        ofTime,
+        timestampFloor(.timestamp, [.timestamp, .duration]),
+        timestampFloor(.timestamp, [.timestamp, .duration, .timestamp]),
+        timestampFloor(.timestamp, [.timeuuid, .duration]),
+        timestampFloor(.timestamp, [.timeuuid, .duration, .timestamp]),
+        timestampFloor(.date, [.date, .duration]),
+        timestampFloor(.date, [.date, .duration, .date]),
+        timeFloor,
     ]
 
-    private static func ofMoment(_ result: CQLType, _ types: [CQLType]) -> ScalarFunction {
+    private static func timestampFloor(_ result: CQLType, _ types: [CQLType]) -> ScalarFunction {
         ScalarFunction("system.floor", types, returns: result) { arguments, _ throws(CQLError) in
-            guard let bytes = arguments[0], let moment = try milliseconds(bytes, types[0]),
+            guard let bytes = arguments[0], let instant = try milliseconds(bytes, types[0]),
                 let duration = try duration(arguments[1])
             else { return nil }
             var start: Int64 = 0
@@ -25,10 +25,10 @@ enum FloorFunctions {
                 start = given
             }
             try check(duration, result)
-            if start > moment {
+            if start > instant {
                 throw .invalid(message: "The floor function starting time is greater than the provided time")
             }
-            return TimeConversion.bytes(milliseconds: duration.floor(moment, from: start), result)
+            return TimeConversion.bytes(milliseconds: duration.floor(instant, from: start), result)
         }
     }
 
@@ -63,7 +63,7 @@ enum FloorFunctions {
         } catch { throw .invalid(message: error.description) }
     }
 
-    private static let ofTime = ScalarFunction("system.floor", [.time, .duration], returns: .time) {
+    private static let timeFloor = ScalarFunction("system.floor", [.time, .duration], returns: .time) {
         arguments, _ throws(CQLError) in
         guard let bytes = arguments[0], let duration = try duration(arguments[1]) else { return nil }
         try rejectNegative(duration)

@@ -38,45 +38,45 @@ package struct FunctionArgument: Sendable {
     /// The declared type, or the type inferred from the term alone. Nil for bind markers and null.
     package var inferredType: CQLType? { type ?? term.flatMap(FunctionArgument.likelyType) }
 
-    package func fit(to wanted: CQLType) -> Fit {
+    package func fit(to target: CQLType) -> Fit {
         if let type {
-            if type.frozen == wanted.frozen { return .exact }
-            return ScalarFunctions.isAssignable(type, to: wanted) ? .weak : .none
+            if type.frozen == target.frozen { return .exact }
+            return ScalarFunctions.isAssignable(type, to: target) ? .weak : .none
         }
         guard let term else { return .none }
-        return FunctionArgument.fit(term, to: wanted)
+        return FunctionArgument.fit(term, to: target)
     }
 
-    private static func fit(_ term: Term, to wanted: CQLType) -> Fit {
+    private static func fit(_ term: Term, to target: CQLType) -> Fit {
         switch term {
-        case .literal(.null): return wanted == .counter ? .none : .weak
+        case .literal(.null): return target == .counter ? .none : .weak
         case .literal(let literal):
-            guard wanted.accepts(literal.kind) else { return .none }
-            return likelyType(term) == wanted ? .exact : .weak
+            guard target.accepts(literal.kind) else { return .none }
+            return likelyType(term) == target ? .exact : .weak
         case .list(let elements):
-            switch wanted {
+            switch target {
             case .list(let element, _): return fit(elements, to: element)
             case .vector(let element, let dimension):
                 return elements.count == dimension ? fit(elements, to: element) : .none
             default: return .none
             }
         case .set(let elements):
-            if case .set(let element, _) = wanted { return fit(elements, to: element) }
-            return wanted.kind == .map && elements.isEmpty ? .weak : .none
+            if case .set(let element, _) = target { return fit(elements, to: element) }
+            return target.kind == .map && elements.isEmpty ? .weak : .none
         case .map(let entries):
-            guard case .map(let key, let value, _) = wanted else { return .none }
+            guard case .map(let key, let value, _) = target else { return .none }
             return min(fit(entries.map(\.key), to: key), fit(entries.map(\.value), to: value))
         case .tuple(let fields):
-            if fields.count == 1, wanted.kind != .tuple { return fit(fields[0], to: wanted) }
-            guard case .tuple(let types) = wanted, fields.count <= types.count else { return .none }
+            if fields.count == 1, target.kind != .tuple { return fit(fields[0], to: target) }
+            guard case .tuple(let types) = target, fields.count <= types.count else { return .none }
             return zip(fields, types).map { fit($0, to: $1) }.min() ?? .none
-        case .userType: return wanted.kind == .userDefined ? .weak : .none
+        case .userType: return target.kind == .userDefined ? .weak : .none
         default: return .weak
         }
     }
 
-    private static func fit(_ terms: [Term], to wanted: CQLType) -> Fit {
-        terms.map { fit($0, to: wanted) }.min() ?? .weak
+    private static func fit(_ terms: [Term], to target: CQLType) -> Fit {
+        terms.map { fit($0, to: target) }.min() ?? .weak
     }
 
     /// Infers the smallest type that fits a constant, or the collection type of a literal.

@@ -20,7 +20,7 @@ extension MaskingFunctions {
     /// Like `function(of:for:)`, for a mask that is already in the schema.
     ///
     /// - Parameter user: the user-defined function that the mask names.
-    static func established(_ mask: MaskDefinition, for type: CQLType, _ user: UserFunction?) -> ScalarFunction {
+    static func storedMask(_ mask: MaskDefinition, for type: CQLType, _ user: UserFunction?) -> ScalarFunction {
         if let user { return calling(user, mask.arguments, for: type) }
         // The mask was validated before it entered the schema. If it fails anyway, return null rather than the value.
         return (try? function(of: mask, for: type))

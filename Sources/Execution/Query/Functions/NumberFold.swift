@@ -5,7 +5,7 @@ import Primitives
 /// `sum` and `avg`. Integer sums wrap in their own type, as in Cassandra. Integer averages truncate toward zero.
 enum NumberFold {
     /// Returns nil for a non-numeric type.
-    static func maker(_ type: CQLType, isAverage: Bool) -> (@Sendable () -> any AggregateState)? {
+    static func factory(_ type: CQLType, isAverage: Bool) -> (@Sendable () -> any AggregateState)? {
         switch type {
         case .tinyint: return { IntegerFold<Int8>(isAverage: isAverage) }
         case .smallint: return { IntegerFold<Int16>(isAverage: isAverage) }

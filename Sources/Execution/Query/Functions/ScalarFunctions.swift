@@ -9,9 +9,9 @@ package enum ScalarFunctions {
 
     /// - Parameter receiver: the expected result type, or nil if any type is accepted.
     package static func resolve(
-        _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in place: CallSite
+        _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in callSite: CallSite
     ) throws(CQLError) -> ScalarFunction {
-        guard let function = try find(name, arguments, receiver: receiver) else { throw unknown(name, place) }
+        guard let function = try find(name, arguments, receiver: receiver) else { throw unknown(name, callSite) }
         return function
     }
 
@@ -92,16 +92,16 @@ package enum ScalarFunctions {
         .joined(separator: ", ")
     }
 
-    private static func unknown(_ name: QualifiedName, _ place: CallSite) -> CQLError {
+    private static func unknown(_ name: QualifiedName, _ callSite: CallSite) -> CQLError {
         let shown: String = name.displayName
         return .invalid(
-            message: place == .selection ? "Unknown function '\(shown)'" : "Unknown function \(shown) called")
+            message: callSite == .selection ? "Unknown function '\(shown)'" : "Unknown function \(shown) called")
     }
 
-    /// Returns whether a value of `type` can be used as `wanted`: the types are equal or binary compatible.
-    package static func isAssignable(_ type: CQLType, to wanted: CQLType) -> Bool {
-        if type.frozen == wanted.frozen { return true }
-        switch (type, wanted) {
+    /// Returns whether a value of `type` can be used as `target`: the types are equal or binary compatible.
+    package static func isAssignable(_ type: CQLType, to target: CQLType) -> Bool {
+        if type.frozen == target.frozen { return true }
+        switch (type, target) {
         case (_, .blob), (.ascii, .text), (.timeuuid, .uuid), (.timestamp, .bigint), (.bigint, .timestamp),
             (.bigint, .time), (.int, .date), (.int, .varint),
             (.bigint, .varint), (.timestamp, .varint):

@@ -153,5 +153,5 @@ final class WorkMeter: Sendable {
 extension CQLType {
     fileprivate var isBigNumber: Bool { kind == .varint || kind == .decimal }
     fileprivate var hasBigNumbers: Bool { isBigNumber || parts.contains { $0.hasBigNumbers } }
-    func containsKind(_ wanted: ValueKind) -> Bool { kind == wanted || parts.contains { $0.containsKind(wanted) } }
+    func containsKind(_ target: ValueKind) -> Bool { kind == target || parts.contains { $0.containsKind(target) } }
 }

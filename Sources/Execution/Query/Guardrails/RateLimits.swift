@@ -27,8 +27,8 @@ package struct RateLimits: Hashable, Sendable {
     package init() {}
 
     /// A superuser is limited only by an override that names it.
-    func limit(of actor: Principal) -> Limit? {
-        guard let limit = limit(.role, actor.role), limit.isOverride || !actor.isSuperuser else { return nil }
+    func limit(of principal: Principal) -> Limit? {
+        guard let limit = limit(.role, principal.role), limit.isOverride || !principal.isSuperuser else { return nil }
         return limit
     }
 

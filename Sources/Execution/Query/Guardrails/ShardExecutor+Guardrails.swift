@@ -93,18 +93,18 @@ extension ShardExecutor {
     /// Groups statements by partition as `ShardWriter.partition` does, checks them, and returns their warnings.
     func admitWrites(
         _ statements: [(plan: ModificationPlan, values: [TermValue])], _ kind: BatchStatement.Kind?,
-        isConditional: Bool, _ context: RequestContext, into works: inout [PartitionWork]
+        isConditional: Bool, _ context: RequestContext, into workItems: inout [PartitionWork]
     ) throws -> [String] {
         try chargeRole(context, statementCount: statements.count)
         var steps: [ModificationExecution] = []
-        try writer.partition(statements, kind, isConditional: isConditional, context, into: &works) { steps.append($0) }
-        let warnings: [String] = try checkWrites(steps, to: works, context)
-        try chargeWrites(works, context)
+        try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems) { steps.append($0) }
+        let warnings: [String] = try checkWrites(steps, to: workItems, context)
+        try chargeWrites(workItems, context)
         return warnings
     }
 
     /// Checks the values of writes and the disks of their replicas, and returns the warnings.
-    func checkWrites(_ steps: [ModificationExecution], to works: [PartitionWork], _ context: RequestContext) throws
+    func checkWrites(_ steps: [ModificationExecution], to workItems: [PartitionWork], _ context: RequestContext) throws
         -> [String]
     {
         try checking(context) { check in
@@ -116,7 +116,7 @@ extension ShardExecutor {
                 try check.write(step, bindings, now: time.wallMicroseconds)
             }
             let now: UInt64 = time.monotonicNanoseconds
-            for work in works where configuration.diskUsage.mayViolate(now: now) {
+            for work in workItems where configuration.diskUsage.mayViolate(now: now) {
                 let replicas: ReplicaSet = try placements.replicaPlan(of: work.table, work.token).set
                 if let violation = configuration.diskUsage.violation(writingTo: replicas, now: now) {
                     try check.report(violation)

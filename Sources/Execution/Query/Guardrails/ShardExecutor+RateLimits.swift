@@ -16,8 +16,8 @@ extension ShardExecutor {
         throw ShardExecutor.rateLimitError(limit, "role \(role)")
     }
 
-    func chargeWrites(_ works: [PartitionWork], _ context: RequestContext) throws(CQLError) {
-        if context.isRateLimited { try chargePartitions(works.map { ($0.table, $0.token) }, isRead: false) }
+    func chargeWrites(_ workItems: [PartitionWork], _ context: RequestContext) throws(CQLError) {
+        if context.isRateLimited { try chargePartitions(workItems.map { ($0.table, $0.token) }, isRead: false) }
     }
 
     /// Charges all partitions or none, so that retries for a hot partition do not use up the limits of the others.

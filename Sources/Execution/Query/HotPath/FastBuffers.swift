@@ -33,15 +33,15 @@ final class FastBuffers {
             pages.restart(request)
             return pages
         }
-        let made = PageWriter(request, batch: batch)
-        pages = made
-        return made
+        let newWriter = PageWriter(request, batch: batch)
+        pages = newWriter
+        return newWriter
     }
 
     /// Locates the bound values of a request.
     func locate(_ request: FastRequest, expecting expected: Int) throws(CQLError) {
         guard request.parameters.valueCount == expected else {
-            throw FastBuffers.miscount(expected, request.parameters.valueCount)
+            throw FastBuffers.valueCountError(expected, request.parameters.valueCount)
         }
         let (bytes, values): (UnsafeRawBufferPointer, UnsafeMutablePointer<WireValue>) = (request.body, values)
         var (position, count): (Int, Int) = (request.parameters.valuesOffset, 0)
@@ -60,7 +60,7 @@ final class FastBuffers {
     }
 
     @inline(never)
-    private static func miscount(_ expected: Int, _ given: Int) -> CQLError {
+    private static func valueCountError(_ expected: Int, _ given: Int) -> CQLError {
         .invalid(message: "Invalid amount of bind variables: expected \(expected), got \(given)")
     }
 
@@ -111,12 +111,12 @@ final class FastBuffers {
         return try encodeClustering(statement.clustering, isWritten: !statement.isRead)
     }
 
-    private func encodeSingleKey(_ lone: FastCell?) -> Bool {
-        guard let lone, (1...PartitionKey.maximumByteCount).contains(value(Int(lone.source)).byteCount) else {
+    private func encodeSingleKey(_ cell: FastCell?) -> Bool {
+        guard let cell, (1...PartitionKey.maximumByteCount).contains(value(Int(cell.source)).byteCount) else {
             return false
         }
-        let bytes: UnsafeRawBufferPointer = self.bytes(value(Int(lone.source)))
-        guard ValueValidator.isPlain(bytes.bytes, lone.kind) else { return false }
+        let bytes: UnsafeRawBufferPointer = self.bytes(value(Int(cell.source)))
+        guard ValueValidator.isPlain(bytes.bytes, cell.kind) else { return false }
         key.write(bytes)
         return true
     }
@@ -170,11 +170,11 @@ final class FastBuffers {
     private func withKey<Value>(_ value: FastValue, _ use: (RawSpan) throws(CQLError) -> Value) throws(CQLError)
         -> Value
     {
-        let made: Value? = try withBytes(of: value.source) { bytes throws(CQLError) in
+        let converted: Value? = try withBytes(of: value.source) { bytes throws(CQLError) in
             if case .marker = value.source { try FastBuffers.check(bytes, value.column) }
             return try use(bytes)
         }
-        if let made { return made }
+        if let converted { return converted }
         throw Restrictions.noValue(
             value.column.name, isNull: isNull(value.source) || value.column.kind == .partitionKey)
     }

@@ -30,7 +30,7 @@ public final class FastStatement {
     let isCounter: Bool
     let deleted: FastWrite.Deleted?
     /// Whether the write has no USING TIMESTAMP or TTL, and no values that may need sorting.
-    let isUsualWrite: Bool
+    let isPlainWrite: Bool
     let listPathSource: TimeUUIDSource
 
     // For reads.
@@ -38,8 +38,8 @@ public final class FastStatement {
     /// A per-shard copy, because each response retains it.
     let result: ResultMetadata
     /// The IDs of the columns to read, ascending, or nil for all.
-    let wantedColumns: [UInt16]?
-    /// Like `wantedColumns`, but never nil.
+    let fetchedColumnIDs: [UInt16]?
+    /// Like `fetchedColumnIDs`, but never nil.
     let comparedColumns: [UInt16]
     let speculation: SpeculativeRetry
     let run: SelectRun?
@@ -77,7 +77,7 @@ public final class FastStatement {
         self.isCounter = table.isCounter
         self.listPathSource = executor.identifiers
         self.writesMarker = write?.writesMarker ?? false
-        self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
+        self.isPlainWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
         var run: SelectRun?
         if case .select(let plan) = prepared.plan {
             run = SelectRun(
@@ -90,8 +90,8 @@ public final class FastStatement {
         self.projection = run?.projection
         self.result = read == nil ? .empty : ResultMetadata(columns: prepared.result.columns.map(\.self))
         self.isOneRow = read?.isOneRow ?? false
-        self.wantedColumns = run?.plan.wantedColumns?.map(\.self)
-        self.comparedColumns = wantedColumns ?? table.regulars.map(\.definition.id).sorted()
+        self.fetchedColumnIDs = run?.plan.fetchedColumnIDs?.map(\.self)
+        self.comparedColumns = fetchedColumnIDs ?? table.regulars.map(\.definition.id).sorted()
         self.speculation = SpeculativeRetry(table.definition.options.speculativeRetry)
         self.guardrails = FastGuardrails(prepared, table, executor.configuration.guardrails)
     }
@@ -143,8 +143,8 @@ extension ShardExecutor {
     private func findStatement(_ prepared: PreparedStatement) -> FastStatement? {
         guard prepared.fastRead != nil || prepared.fastWrite != nil else { return nil }
         // Fast statements retain prepared statements that the cache has evicted.
-        let isCrowded: Bool = fastStatements.byteCount > 2 * statements.byteLimit
-        if isCrowded || fastStatements.version != coordination.view.version { fastStatements.removeAll() }
+        let isOverLimit: Bool = fastStatements.byteCount > 2 * statements.byteLimit
+        if isOverLimit || fastStatements.version != coordination.view.version { fastStatements.removeAll() }
         fastStatements.version = coordination.view.version
         let identity = ObjectIdentifier(prepared)
         guard let found = fastStatements.all[identity] ?? FastStatement(prepared, on: self) else { return nil }

@@ -19,14 +19,14 @@ extension ShardExecutor {
             return
         }
         var (source, count): (Int32?, Int) = (first.singleKey?.source, 0)
-        for place in tokens.indices {
+        for position in tokens.indices {
             if let source, let key = execution.value(Int(source)), case let token = Token(ofKey: key.bytes),
                 slices.shard(of: token) == index
             {
                 tokens[count] = token
                 count &+= 1
             }
-            guard place < tokens.count &- 1, let next = ahead.next() else { break }
+            guard position < tokens.count &- 1, let next = ahead.next() else { break }
             execution = next
             guard let other = StatementID(next.statementID.bytes), other != id else { continue }
             guard let statement = fastStatement(other), statement.store === first.store else {

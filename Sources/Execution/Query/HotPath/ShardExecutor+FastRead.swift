@@ -42,7 +42,7 @@ extension ShardExecutor {
     private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> SingleRowResult {
         let buffers: FastBuffers = self.buffers
         return try statement.store.readRow(
-            token: token, key: buffers.key.span, clustering: buffers.clustering.span, columns: statement.wantedColumns,
+            token: token, key: buffers.key.span, clustering: buffers.clustering.span, columns: statement.fetchedColumnIDs,
             scratch: &buffers.row)
     }
 

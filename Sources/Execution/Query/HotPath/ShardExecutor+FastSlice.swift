@@ -13,7 +13,7 @@ public import Storage
 extension ShardExecutor {
     /// The number of `SelectRun.drive` calls without yielding: enough for 5,000 small rows, or 1,000 that need merging.
     /// A read that also computes a digest gets a quarter of that, and at most `digestStepLimit` steps for the digest.
-    private static let sliceTurnLimit = (alone: 8, compared: 2)
+    private static let sliceTurnLimit = (local: 8, compared: 2)
     private static var digestStepLimit: Int { internalLimit(2_048, small: 8) }
 
     /// Called when a group of requests that arrived together starts to run.
@@ -36,23 +36,23 @@ extension ShardExecutor {
         else { return .notFast }
         let token = buffers.token
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        let isAlone: Bool = plan.isReadHere(at: level)
-        guard isAlone || plan.isComparedHere(at: level) || plan.isFetched(at: level) else { return .notFast }
+        let isLocalRead: Bool = plan.isReadHere(at: level)
+        guard isLocalRead || plan.isComparedHere(at: level) || plan.isFetched(at: level) else { return .notFast }
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
         guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }
         let command = ReadCommand(
             partitions: .one(token: token, key: buffers.key.array()), slices: [slice], isReversed: run.plan.isReversed,
-            columns: statement.wantedColumns)
+            columns: statement.fetchedColumnIDs)
         if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, limit: limit, observer) }
         let cursor: ReadCursor = statement.store.cursor(command)
         lendRows(to: run)
         defer { reclaimRows(from: run) }
         run.restart(
             nowMicroseconds: time.wallMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
-        let turns: (alone: Int, compared: Int) = ShardExecutor.sliceTurnLimit
-        guard let hasMore = drive(run, cursor, turnLimit: isAlone ? turns.alone : turns.compared) else {
+        let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
+        guard let hasMore = drive(run, cursor, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
             statement.pages.missed()
             return .notFast
@@ -65,7 +65,7 @@ extension ShardExecutor {
                 rows: run.rows)
         }
         var outcome: FastOutcome = .replied
-        if !isAlone {
+        if !isLocalRead {
             outcome = compare(run, of: statement, command, cursor.lastPosition, request, plan, observer, reply)
         } else if store.isDurable(cursor.lastPosition) {
             reply(&output)
@@ -93,7 +93,7 @@ extension ShardExecutor {
         run.restart(nowMicroseconds: nowMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
         run.tombstones.add(page.omitted.tombstoneCount)
         let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
-        guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.alone) else { return false }
+        guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.local) else { return false }
         if let last = page.covered?.clustering {
             guard run.isDone || run.isPageFull, last.elementsEqual(run.last.clustering.unsafeBytes) else {
                 return false

@@ -85,7 +85,7 @@ extension ShardExecutor {
     private func times(_ statement: FastStatement, _ token: Token, _ given: Int64) throws(CQLError) -> WriteTimes? {
         var timestamp: Int64 = given
         var timeToLive = UInt32(clamping: statement.table.definition.options.defaultTimeToLive)
-        if !statement.isUsualWrite, try !buffers.readUnusualParts(statement, &timestamp, &timeToLive) { return nil }
+        if !statement.isPlainWrite, try !buffers.readUnusualParts(statement, &timestamp, &timeToLive) { return nil }
         let now: Int64 = time.wallMicroseconds
         if timestamp == QueryParameters.noTimestamp {
             timestamp = dataClock.next(atWall: now, after: &latestTimestamps[Int(token.ordinal & 63)])

@@ -11,8 +11,8 @@ import Storage
 /// Hot: runs once per statement. It allocates per partition, not per row.
 package struct SimpleBatch: Sendable {
     package fileprivate(set) var statements: [PreparedStatement] = []
-    fileprivate(set) var works: [PartitionWork] = []
-    /// Indexes into `works`, by a hash of table and token. The first partition, usually the only one, is omitted.
+    fileprivate(set) var workItems: [PartitionWork] = []
+    /// Indexes into `workItems`, by a hash of table and token. The first partition, usually the only one, is omitted.
     private var workIndexes: [UInt64: Int] = [:]
     private var firstHash: UInt64?
     private let statementCount: Int
@@ -30,17 +30,17 @@ package struct SimpleBatch: Sendable {
         let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
         guard let workIndex = name == firstHash ? 0 : workIndexes[name] else {
             var bytes: [UInt8] = []
-            if works.isEmpty {
+            if workItems.isEmpty {
                 firstHash = name
                 bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
             } else {
-                workIndexes[name] = works.count
+                workIndexes[name] = workItems.count
             }
             bytes.append(contentsOf: mutation)
-            works.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
+            workItems.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
             return true
         }
-        return works[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
+        return workItems[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
     }
 }
 
@@ -106,14 +106,14 @@ extension ShardExecutor {
         try rejectWriteIfStale(context)
         if isGuarded {
             try chargeRole(context, statementCount: batch.statements.count)
-            try chargeWrites(batch.works, context)
+            try chargeWrites(batch.workItems, context)
         }
-        defer { requests.noteBatch(kind.statisticsIndex, partitions: batch.works.count) }
-        if writer.writesToFeed(batch.works) {
-            return try await writer.betweenTruncations(of: batch.works, context) {
-                try await writer.writeUnconditionally(batch.works, kind, context)
+        defer { requests.recordBatch(kind.statisticsIndex, partitions: batch.workItems.count) }
+        if writer.writesToFeed(batch.workItems) {
+            return try await writer.betweenTruncations(of: batch.workItems, context) {
+                try await writer.writeUnconditionally(batch.workItems, kind, context)
             }
         }
-        return try await writer.writeUnconditionally(batch.works, kind, context)
+        return try await writer.writeUnconditionally(batch.workItems, kind, context)
     }
 }

@@ -19,9 +19,9 @@ package protocol SchemaStatements: Sendable {
 /// Executes the statements that change or list roles and permissions. The `Definitions` target implements it.
 package protocol RoleStatements: Sendable {
     /// Returns the result of a LIST statement, or nil for any other statement.
-    func list(_ statement: Statement, by actor: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
+    func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
 
     /// Executes a statement that changes roles or permissions.
-    func apply(_ statement: Statement, by actor: Principal, keyspace: String?) async throws -> QueryResult
+    func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult
 }

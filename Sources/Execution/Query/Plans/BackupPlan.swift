@@ -39,13 +39,13 @@ package struct BackupPlan: Sendable {
 
     /// Rejects a client that lacks a permission. The permissions for an existing job or schedule depend on its scope,
     /// and are checked when it is looked up.
-    package func check(_ rights: BackupAuthorizer) throws(CQLError) {
+    package func check(_ authorizer: BackupAuthorizer) throws(CQLError) {
         switch statement.action {
-        case .backup(let scope, _), .createSchedule(_, let scope, _, _): try rights.require(.backup, on: scope)
+        case .backup(let scope, _), .createSchedule(_, let scope, _, _): try authorizer.require(.backup, on: scope)
         case .restore(let source, _, let target, _):
-            try rights.requireRestore(of: source, as: target ?? source, overwrites: try flag(.overwrite) ?? false)
-        case .list, .verify: try rights.requireReadingDestinations()
-        case .drop: try rights.require(.backup, on: nil)
+            try authorizer.requireRestore(of: source, as: target ?? source, overwrites: try flag(.overwrite) ?? false)
+        case .list, .verify: try authorizer.requireReadingDestinations()
+        case .drop: try authorizer.require(.backup, on: nil)
         case .listJobs, .cancelJob, .dropSchedule, .listSchedules: break
         }
     }

@@ -49,8 +49,8 @@ package struct Filter: Sendable {
         if analysis != nil { return try AnalyzedFilter(self, bindings).matches(value) }
         switch check {
         case .compare(let comparison, let expression):
-            let wanted = try required(expression, bindings)
-            return Filter.holds(comparison, order(value, wanted))
+            let operand = try required(expression, bindings)
+            return Filter.holds(comparison, order(value, operand))
         case .isIn(let membership):
             return try isMember(value, membership, bindings)
         case .isNotIn(let membership):
@@ -65,8 +65,8 @@ package struct Filter: Sendable {
             return try !contains(value, try required(expression, bindings), form, inKeys: true)
         case .entry(let key, let comparison, let expression, let keyForm, let valueForm):
             guard let found = try entry(value, try required(key, bindings), keyForm) else { return false }
-            let wanted = try required(expression, bindings)
-            return Filter.holds(comparison, valueForm.order(found.span.bytes, wanted.span.bytes))
+            let operand = try required(expression, bindings)
+            return Filter.holds(comparison, valueForm.order(found.span.bytes, operand.span.bytes))
         case .between(let low, let high):
             let lower = try required(low, bindings)
             let upper = try required(high, bindings)
@@ -113,12 +113,12 @@ package struct Filter: Sendable {
     }
 
     func required(
-        _ expression: Expression, _ bindings: borrowing Bindings, _ what: String = "value"
+        _ expression: Expression, _ bindings: borrowing Bindings, _ noun: String = "value"
     ) throws(CQLError) -> [UInt8] {
         switch try expression.evaluate(bindings) {
         case .bytes(let bytes): return bytes
-        case .null: throw .invalid(message: "Unsupported null \(what) for column \(column.name)")
-        case .unset: throw .invalid(message: "Unsupported unset \(what) for column \(column.name)")
+        case .null: throw .invalid(message: "Unsupported null \(noun) for column \(column.name)")
+        case .unset: throw .invalid(message: "Unsupported unset \(noun) for column \(column.name)")
         }
     }
 
@@ -133,10 +133,10 @@ package struct Filter: Sendable {
     }
 
     private func contains(
-        _ value: [UInt8], _ wanted: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
+        _ value: [UInt8], _ operand: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
     ) throws(CQLError) -> Bool {
         do throws(DecodingError) {
-            return try column.type.collection(value, contains: wanted, form, inKeys: inKeys)
+            return try column.type.collection(value, contains: operand, form, inKeys: inKeys)
         } catch { throw .serverError(message: "A stored collection of column \(column.name) is corrupt") }
     }
 

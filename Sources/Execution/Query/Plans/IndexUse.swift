@@ -95,7 +95,7 @@ package struct IndexUse: Sendable {
 
     private func like(_ text: [UInt8]) throws(CQLError) -> [IndexTerms] {
         let pattern = try LikePattern(text)
-        if !index.findsInfixes, pattern.hasLeadingWildcard {
+        if !index.isContainsMode, pattern.hasLeadingWildcard {
             let shown: String = pattern.hasTrailingWildcard ? "'%<term>%'" : "'%<term>'"
             throw .invalid(
                 message: "\(index.column.name) LIKE \(shown) \(String(decoding: pattern.text, as: UTF8.self)) is only "
@@ -161,10 +161,10 @@ struct IndexPlanner {
         let unserved: [Filter] = conditions.filter { condition in !attached.contains { $0.serves(condition) } }
         // Cassandra treats all searches in one collection as one restriction, which any index on it serves.
         let served: [Filter] = conditions.filter { condition in
-            condition.check.seeksElement && attached.contains { $0.serves(condition) }
+            condition.check.isContainment && attached.contains { $0.serves(condition) }
         }
         let searched: Set<ObjectIdentifier> = Set(served.map { ObjectIdentifier($0.column) })
-        if unserved.allSatisfy({ other in other.check.seeksElement && searched.contains(ObjectIdentifier(other.column))
+        if unserved.allSatisfy({ other in other.check.isContainment && searched.contains(ObjectIdentifier(other.column))
         }) {
             return true
         }
@@ -202,16 +202,16 @@ struct IndexPlanner {
         }
         // A pattern is unknown until it is bound, so LIKE prefers an index that serves every pattern.
         let searched: Set<ObjectIdentifier> = Set(
-            uses.filter { $0.isLike && $0.index.findsInfixes }.map { ObjectIdentifier($0.index.column) })
+            uses.filter { $0.isLike && $0.index.isContainsMode }.map { ObjectIdentifier($0.index.column) })
         uses.removeAll { use in
-            use.isLike && !use.index.findsInfixes && searched.contains(ObjectIdentifier(use.index.column))
+            use.isLike && !use.index.isContainsMode && searched.contains(ObjectIdentifier(use.index.column))
         }
         return uses.sorted { $0.rank < $1.rank }
     }
 }
 
 extension CompiledIndex {
-    fileprivate var findsInfixes: Bool { definition.options["mode"]?.uppercased() == "CONTAINS" }
+    fileprivate var isContainsMode: Bool { definition.options["mode"]?.uppercased() == "CONTAINS" }
 
     func serves(_ condition: Filter) -> Bool { condition.column === column && serves(condition.check) }
 }
@@ -230,7 +230,7 @@ extension Filter.Check {
     }
 
     /// Whether the filter requires a collection to contain a value, a key or an entry.
-    fileprivate var seeksElement: Bool {
+    fileprivate var isContainment: Bool {
         switch self {
         case .contains, .containsKey, .entry(_, .equal, _, _, _): true
         default: false

@@ -22,7 +22,7 @@ struct LikeWords: Sendable {
     init(_ words: [[UInt8]], of pattern: LikePattern) {
         hasLeadingWildcard = pattern.hasLeadingWildcard
         hasTrailingWildcard = pattern.hasTrailingWildcard
-        only = words.count == 1 ? pattern.looking(for: words[0]) : nil
+        only = words.count == 1 ? pattern.replacingText(with: words[0]) : nil
         guard only == nil else { return }
         for word in words { insert(word) }
         if hasLeadingWildcard { linkFailures() }

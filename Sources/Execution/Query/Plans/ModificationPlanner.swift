@@ -114,7 +114,7 @@ package struct ModificationPlanner {
             throw .invalid(
                 message: "Slice restrictions are not supported on the clustering columns in UPDATE statements")
         }
-        let given: Int = restrictions.valuedClusteringCount
+        let given: Int = restrictions.exactClusteringCount
         if !isStaticOnly { restrictions.omittedClusteringCount = try omittedClusteringCount { $0.slot < given } }
         return try finish(
             .update, restrictions, changes, statement.using.timestamp, statement.using.timeToLive, condition,
@@ -262,16 +262,16 @@ package struct ModificationPlanner {
         var fields: [String: Set<Int>] = [:]
         for change in changes {
             let name: String = change.column.name
-            var isClear: Bool = !replaced.contains(name)
+            var isCompatible: Bool = !replaced.contains(name)
             switch change.action {
             case .assign:
-                isClear = !changed.contains(name)
+                isCompatible = !changed.contains(name)
                 replaced.insert(name)
             case .assignField(let index, _):
-                if !fields[name, default: []].insert(index).inserted { isClear = false }
+                if !fields[name, default: []].insert(index).inserted { isCompatible = false }
             default: break
             }
-            guard isClear else { throw .invalid(message: "Multiple incompatible setting of column \(name)") }
+            guard isCompatible else { throw .invalid(message: "Multiple incompatible setting of column \(name)") }
             changed.insert(name)
         }
     }
@@ -405,15 +405,15 @@ package struct ModificationPlanner {
     static func checkRange(_ type: CQLType, _ comparison: ComparisonOperator) throws(CQLError) {
         try type.rejectCompositeRange()
         guard type.containsDurations else { return }
-        let what: String =
+        let noun: String =
             switch type {
             case .list, .set, .map, .vector: "collections containing durations"
             case .tuple: "tuples containing durations"
             case .userDefined: "UDTs containing durations"
             default: "durations"
             }
-        let sign: String = what == "durations" ? " ( \(comparison.rawValue) )" : ""
-        throw .invalid(message: "Slice conditions\(sign) are not supported on \(what)")
+        let sign: String = noun == "durations" ? " ( \(comparison.rawValue) )" : ""
+        throw .invalid(message: "Slice conditions\(sign) are not supported on \(noun)")
     }
 
     private mutating func contains(

@@ -108,9 +108,9 @@ package struct Restrictions: Sendable {
 
     package var namesPartitions: Bool { !partitionKey.isEmpty }
     package var hasTokenRange: Bool { tokenLower != nil || tokenUpper != nil }
-    package var restrictsClustering: Bool { valuedClusteringCount > 0 || clusteringRange != nil }
+    package var restrictsClustering: Bool { exactClusteringCount > 0 || clusteringRange != nil }
     /// The number of leading clustering columns that are restricted to exact values.
-    package var valuedClusteringCount: Int { clustering.count + (clusteringTuples?.columnCount ?? 0) }
+    package var exactClusteringCount: Int { clustering.count + (clusteringTuples?.columnCount ?? 0) }
 
     /// Whether the restrictions select at most one partition, by key.
     package var namesOnePartition: Bool {

@@ -114,7 +114,7 @@ package final class SelectPlan: Sendable {
     /// The output columns in order, if all outputs are plain columns. This enables the fast way of encoding rows.
     package let plainColumns: [CompiledColumn]?
     /// The IDs of the static and regular columns to read, ascending, or nil for all.
-    package let wantedColumns: [UInt16]?
+    package let fetchedColumnIDs: [UInt16]?
     /// The hot-path plan, if the statement reads rows of one partition by bound or constant values.
     package let fast: FastRead?
     /// Whether every live row is returned, in read order. `countsEveryRow` is whether every live row is only counted.
@@ -188,8 +188,8 @@ package final class SelectPlan: Sendable {
             if case .column(let column) = output.selector { plain?.append(column) } else { plain = nil }
         }
         self.plainColumns = isJSON ? nil : plain
-        let wantedColumns = SelectPlan.wantedColumns(table, outputs, aggregates, restrictions, order)
-        self.wantedColumns = wantedColumns
+        let fetchedColumnIDs = SelectPlan.fetchedColumnIDs(table, outputs, aggregates, restrictions, order)
+        self.fetchedColumnIDs = fetchedColumnIDs
         self.masked = masked
         // A ranking reveals about as much as a restriction, and a score reveals term frequencies in the unmasked text.
         let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
@@ -199,11 +199,11 @@ package final class SelectPlan: Sendable {
             : []
         let restrictedMasks: [CompiledColumn] = restricted.filter { $0.mask != nil }
         self.restrictedMasks = restrictedMasks
-        let takesEveryRow: Bool =
+        let acceptsEveryRow: Bool =
             restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
             && order.nearest == nil
-        self.returnsEveryRow = takesEveryRow && aggregates.isEmpty
-        self.countsEveryRow = takesEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
+        self.returnsEveryRow = acceptsEveryRow && aggregates.isEmpty
+        self.countsEveryRow = acceptsEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
         let isSimple: Bool = returnsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
         self.fast =
             isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty
@@ -219,7 +219,7 @@ package final class SelectPlan: Sendable {
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 
     /// Returns the IDs of the static and regular columns to read, ascending, or nil for all.
-    private static func wantedColumns(
+    private static func fetchedColumnIDs(
         _ table: CompiledTable, _ outputs: [OutputColumn], _ aggregates: [AggregateUse], _ restrictions: Restrictions,
         _ order: RowOrder
     ) -> [UInt16]? {

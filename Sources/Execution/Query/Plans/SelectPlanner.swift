@@ -23,11 +23,11 @@ package struct SelectPlanner {
         var analyzer = WhereAnalyzer(table, purpose: .select(allowsFiltering: statement.allowsFiltering))
         var restrictions = try analyzer.analyze(statement.whereClause, &binder)
         restrictions.allowsFiltering = statement.allowsFiltering
-        for place in restrictions.filters.indices {
-            let filter: Filter = restrictions.filters[place]
-            restrictions.filters[place].analysis = table.analysis(for: filter)
-            restrictions.filters[place].comparesAsIPv6 = table.indexes.contains {
-                $0.comparesAsIPv6(restrictions.filters[place])
+        for position in restrictions.filters.indices {
+            let filter: Filter = restrictions.filters[position]
+            restrictions.filters[position].analysis = table.analysis(for: filter)
+            restrictions.filters[position].comparesAsIPv6 = table.indexes.contains {
+                $0.comparesAsIPv6(restrictions.filters[position])
             }
         }
         let indexes = IndexPlanner(table, restrictions)
@@ -291,11 +291,11 @@ package struct SelectPlanner {
                         "Order by currently only supports the ordering of columns following their declared order in the PRIMARY KEY"
                 )
             }
-            let wanted: Bool = ordering.isDescending != column.definition.isDescending
-            guard isReversed == nil || isReversed == wanted else {
+            let needsReversal: Bool = ordering.isDescending != column.definition.isDescending
+            guard isReversed == nil || isReversed == needsReversal else {
                 throw .invalid(message: "Unsupported order by relation")
             }
-            isReversed = wanted
+            isReversed = needsReversal
             position += 1
         }
         order.isReversed = isReversed ?? false
@@ -307,12 +307,12 @@ package struct SelectPlanner {
     /// A repeated column keeps its first position and takes its last direction.
     private static func latest(_ orderings: [Ordering]) -> [Ordering] {
         var latest: [Ordering] = []
-        var places: [String: Int] = [:]
+        var positions: [String: Int] = [:]
         for ordering in orderings {
-            if let index = places[ordering.column] {
+            if let index = positions[ordering.column] {
                 latest[index] = ordering
             } else {
-                places[ordering.column] = latest.count
+                positions[ordering.column] = latest.count
                 latest.append(ordering)
             }
         }

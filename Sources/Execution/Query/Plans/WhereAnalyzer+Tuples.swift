@@ -106,21 +106,21 @@ extension WhereAnalyzer {
         }
         switch predicate {
         case .compare(.equal, let term):
-            guard !result.hasTokenRange else { throw tokenTwice("start") }
+            guard !result.hasTokenRange else { throw duplicateTokenBoundError("start") }
             let value = try bound(term)
             result.tokenLower = RangeBound(values: [value], isInclusive: true)
             result.tokenUpper = RangeBound(values: [value], isInclusive: true)
         case .compare(let comparison, let term):
             let range = RangeBound(values: [try bound(term)], isInclusive: comparison.isInclusive)
             if comparison == .greater || comparison == .greaterOrEqual {
-                guard result.tokenLower == nil else { throw tokenTwice("start") }
+                guard result.tokenLower == nil else { throw duplicateTokenBoundError("start") }
                 result.tokenLower = range
             } else {
-                guard result.tokenUpper == nil else { throw tokenTwice("end") }
+                guard result.tokenUpper == nil else { throw duplicateTokenBoundError("end") }
                 result.tokenUpper = range
             }
         case .between(let low, let high):
-            guard !result.hasTokenRange else { throw tokenTwice("start") }
+            guard !result.hasTokenRange else { throw duplicateTokenBoundError("start") }
             result.tokenLower = RangeBound(values: [try bound(low)], isInclusive: true)
             result.tokenUpper = RangeBound(values: [try bound(high)], isInclusive: true)
         default:
@@ -147,7 +147,7 @@ extension WhereAnalyzer {
                 + keys.joined(separator: ", "))
     }
 
-    private func tokenTwice(_ end: String) -> CQLError {
+    private func duplicateTokenBoundError(_ end: String) -> CQLError {
         let names: String = table.partitionKey.map(\.name).joined(separator: ", ")
         return .invalid(message: "More than one restriction was found for the \(end) bound on \(names)")
     }

@@ -444,7 +444,7 @@ package struct WhereAnalyzer {
     }
 
     private func unrestrictedBefore(_ position: Int) -> CQLError {
-        let first: Int = result.valuedClusteringCount
+        let first: Int = result.exactClusteringCount
         let preceding: String = first < table.clustering.count ? table.clustering[first].name : ""
         return WhereAnalyzer.gap(preceding, before: table.clustering[position].name)
     }

@@ -22,13 +22,13 @@ struct RunningStatementsTable: Sendable {
 
     /// Returns the statements that the caller may see, except the caller's own request.
     func rows() async throws -> [NodeStateTables.Row] {
-        let seesAll: Bool = isGranted(.select)
+        let canListAll: Bool = isGranted(.select)
         var rows: [NodeStateTables.Row] = []
         for shard in group.executors.indices {
             rows += try await group.run(on: shard) { executor in
                 executor.clientServices.value.registry.statements.compactMap { id, statement -> NodeStateTables.Row? in
                     if let own = context.cancellation, own === statement.cancellation { return nil }
-                    return seesAll || isOwn(statement) ? row(id, statement) : nil
+                    return canListAll || isOwn(statement) ? row(id, statement) : nil
                 }
             }
         }
@@ -64,14 +64,14 @@ struct RunningStatementsTable: Sendable {
 
     /// Ignores the SELECT permission that every role has on this table without a grant.
     private func isGranted(_ permission: PermissionSet) -> Bool {
-        guard let actor = context.login?.principal, !actor.isUnrestricted else { return true }
-        return actor.rules.permissions(of: actor.roles, on: RunningStatementsTable.resource).contains(permission)
+        guard let principal = context.login?.principal, !principal.isUnrestricted else { return true }
+        return principal.rules.permissions(of: principal.roles, on: RunningStatementsTable.resource).contains(permission)
     }
 
     private func isOwn(_ statement: any RunningStatement) -> Bool {
-        guard let actor = context.login?.principal else { return true }
+        guard let principal = context.login?.principal else { return true }
         // A role that was dropped and recreated is a different role.
-        return (try? statement.login?.principal.renewed(under: actor.rules))?.role == actor.role
+        return (try? statement.login?.principal.renewed(under: principal.rules))?.role == principal.role
     }
 
     private func row(_ id: UUID, _ statement: any RunningStatement) -> NodeStateTables.Row {

@@ -25,8 +25,8 @@ extension KeyspaceDefinition {
         var found: [FunctionDefinition] = overloads(named: name)
         if found.isEmpty, drop.ifExists { return nil }
         if let types = drop.argumentTypes {
-            let wanted: FunctionSignature = try signature(name, types)
-            found.removeAll { $0.signature != wanted }
+            let requested: FunctionSignature = try signature(name, types)
+            found.removeAll { $0.signature != requested }
         }
         guard found.count > 1 else { return found.first { $0.isAggregate == isAggregate } }
         let subject: String = "\(isAggregate ? "AGGREGATE" : "FUNCTION") \(name)"

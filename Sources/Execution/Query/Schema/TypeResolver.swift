@@ -67,8 +67,8 @@ package struct TypeResolver {
         let written: String = name.writtenText
         func check(_ part: FrozenTypeName) throws(CQLError) {
             if !name.isFrozen, part.canBeFrozen, !part.isFrozen {
-                let what: String = part.isUserDefined ? "UDTs" : "collections"
-                throw .invalid(message: "Non-frozen \(what) are not allowed inside collections: \(written)")
+                let noun: String = part.isUserDefined ? "UDTs" : "collections"
+                throw .invalid(message: "Non-frozen \(noun) are not allowed inside collections: \(written)")
             }
             if part.isNative(.counter) {
                 throw .invalid(message: "Counters are not allowed inside collections: \(written)")

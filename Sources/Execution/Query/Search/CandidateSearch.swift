@@ -22,8 +22,8 @@ struct CandidateSearch: @unchecked Sendable {
     let context: RequestContext
 
     /// Reads all rows that match a restriction, if there are few. Returns whether it did.
-    func readIfFew(_ choice: IndexChoice, _ whole: [ReadCommand], purpose: String) async throws -> Bool {
-        if choice.findsNothing { return true }
+    func readIfSelective(_ choice: IndexChoice, _ whole: [ReadCommand], purpose: String) async throws -> Bool {
+        if choice.matchesNothing { return true }
         var commands: [ReadCommand] = []
         var count: Int = 0
         var left: ArraySlice<Part> = try parts(of: whole)[...]
@@ -38,10 +38,10 @@ struct CandidateSearch: @unchecked Sendable {
                 return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
             }
             for (part, search) in zip(some, searches) {
-                guard case .places(let places, isComplete: true, _) = try await search.value() else { return false }
-                count += places.count
+                guard case .places(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
+                count += rowKeys.count
                 if count > CandidateSearch.exactCount { return false }
-                commands += part.command.rows(at: places, namesPartitions: choice.use.index.target.namesPartitions)
+                commands += part.command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)
             }
         }
         context.trace?.add("Index \(choice.use.index.definition.name) matched \(count) rows: \(purpose)")
@@ -55,8 +55,8 @@ struct CandidateSearch: @unchecked Sendable {
 
     /// Searches a command's range in one round, or part by part if a node does not respond. Stops at the first part
     /// that cannot be searched.
-    func responses(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexResponse] {
-        var search: IndexCommand = wanted
+    func responses(to indexCommand: IndexCommand, _ command: ReadCommand) async throws -> [IndexResponse] {
+        var search: IndexCommand = indexCommand
         search.deadlineNanoseconds = read.deadline.nanoseconds
         try read.cancellation?.check()
         let parts: [Part] = try parts(of: [command])

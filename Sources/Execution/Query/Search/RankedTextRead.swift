@@ -29,17 +29,17 @@ struct RankedTextRead {
         guard let first = allCommands.first, !scorer.scoring.terms.isEmpty else { return }
         guard plan.mayUseIndex(for: read) else { return try await search.readCandidates(allCommands) }
         let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, first.partitions)
-        if choices.contains(where: \.findsNothing) { return }
+        if choices.contains(where: \.matchesNothing) { return }
         let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []
         do {
             if let other = choices.first(where: { $0.use.index !== scorer.index }),
-                try await search.readIfFew(other, allCommands, purpose: "scoring all of them")
+                try await search.readIfSelective(other, allCommands, purpose: "scoring all of them")
             {
                 return
             }
-            let wanted: Int = read.run.missingRowCount
+            let rowCount: Int = read.run.missingRowCount
             var rest: ArraySlice<ReadCommand> = allCommands[...]
-            while let command = rest.first, try await readBest(wanted, of: command, clauses) { rest.removeFirst() }
+            while let command = rest.first, try await readTopRows(rowCount, of: command, clauses) { rest.removeFirst() }
             if rest.isEmpty { return }
         } catch is PlacementMoved {
             // The fallback read below uses the new placement.
@@ -53,20 +53,20 @@ struct RankedTextRead {
     }
 
     /// Returns false if the index cannot be searched, or if too many entries are needed.
-    private func readBest(_ wanted: Int, of whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
+    private func readTopRows(_ rowCount: Int, of whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
         let run: SelectRun = search.read.run
-        var count: Int = indexAppliesAllFilters ? wanted : 2 * wanted + internalLimit(40, small: 0)
+        var count: Int = indexAppliesAllFilters ? rowCount : 2 * rowCount + internalLimit(40, small: 0)
         var seen: Set<[UInt8]> = []
         while count <= RankedTextRead.maximumCandidateCount {
             guard let entries = try await entries(of: whole, clauses, count) else { return false }
             search.context.trace?.add("Index \(scorer.index.definition.name) returned its best \(entries.count) rows")
             let new: [[UInt8]] = entries.map(\.rowKey).filter { !seen.contains($0) }.sorted(by: ByteOrder.precedes)
-            let places: [IndexedRowKey] = try new.map { try IndexedRowKey($0.span.bytes) }
-            try await search.readCandidates(whole.rows(at: places, namesPartitions: target.namesPartitions))
+            let rowKeys: [IndexedRowKey] = try new.map { try IndexedRowKey($0.span.bytes) }
+            try await search.readCandidates(whole.rows(at: rowKeys, namesPartitions: target.namesPartitions))
             #if PLANTS
             if InjectedBug.isEnabled(.rankingTrustsIndex) { return true }
             #endif
-            guard entries.count == count, run.bufferedRowCount(upTo: entries[count - 1]) < wanted else { return true }
+            guard entries.count == count, run.bufferedRowCount(upTo: entries[count - 1]) < rowCount else { return true }
             seen.formUnion(new)
             count *= 4
         }

@@ -11,13 +11,13 @@ extension SelectExplainer {
         func quoted(_ term: [UInt8]) -> String { CQLType.text.cqlLiteral(of: term.span.bytes) }
         guard plan.best != nil || plan.restrictions.searchesText else { return }
         let texts: TextSearchState = try TextSearchState(plan, read.run.bindings)
-        let sought: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
+        let queryTerms: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
             ($0.index, $0.query.mode == .prefix ? [] : $0.query.terms)
         }
-        for (number, statistics) in try await reader.proxy.statistics(of: sought, plan.table, read, context)
+        for (number, statistics) in try await reader.proxy.statistics(of: queryTerms, plan.table, read, context)
             .enumerated()
         {
-            let (index, terms): (CompiledIndex, [[UInt8]]) = sought[number]
+            let (index, terms): (CompiledIndex, [[UInt8]]) = queryTerms[number]
             let query: TextQuery = texts.searches[number].query
             let lists: [String] =
                 query.prefixes.map { "prefix \(quoted($0))" }

@@ -79,9 +79,9 @@ extension ScalarFunction {
     }
 
     private static func size(
-        _ arguments: [[UInt8]?], _ index: Int, _ name: String, default standard: Int, limit: Int
+        _ arguments: [[UInt8]?], _ index: Int, _ name: String, default defaultValue: Int, limit: Int
     ) throws(CQLError) -> Int {
-        guard index < arguments.count, let bytes = arguments[index] else { return standard }
+        guard index < arguments.count, let bytes = arguments[index] else { return defaultValue }
         let size: Int = bytes.prefix(4).reduce(0) { $0 << 8 | Int($1) }
         guard (1...limit).contains(size) else {
             throw .invalid(message: "The \(name) of snippets must be between 1 and \(limit)")

@@ -67,12 +67,12 @@ struct Snippet: Equatable {
         var numbers: [[UInt8]: Int] = [:]
         var seen: Set<Hit> = []
         for query in queries {
-            let sought: [[UInt8]] = query.mode == .prefix ? query.prefixes : query.terms
-            for term in sought where numbers[term] == nil { numbers[term] = numbers.count }
+            let queryTerms: [[UInt8]] = query.mode == .prefix ? query.prefixes : query.terms
+            for term in queryTerms where numbers[term] == nil { numbers[term] = numbers.count }
             query.forEachOccurrence(in: text) { (bytes: Range<Int>, term: Int) in
                 guard hits.count < maximumHitCount else { return }
                 let range: Range<Int> = index(of: bytes.lowerBound)..<index(of: bytes.upperBound)
-                let hit: Hit = Hit(range: range, term: numbers[sought[term]] ?? 0)
+                let hit: Hit = Hit(range: range, term: numbers[queryTerms[term]] ?? 0)
                 if !range.isEmpty, seen.insert(hit).inserted { hits.append(hit) }
             }
         }
@@ -101,14 +101,14 @@ struct Snippet: Equatable {
 
     /// Adds context on both sides, omitting any partial word at either end.
     private static func widened(
-        _ core: Range<Int>, to length: Int, within room: Range<Int>, isSpace: (Int) -> Bool
+        _ core: Range<Int>, to length: Int, within bounds: Range<Int>, isSpace: (Int) -> Bool
     ) -> Range<Int> {
-        let centred: Int = max(room.lowerBound, core.lowerBound - (length - core.count) / 2)
-        let end: Int = min(room.upperBound, centred + length)
-        let start: Int = max(room.lowerBound, end - length)
-        let longestWord: Int = 24
-        let first: Int? = (start...core.lowerBound).prefix(longestWord).first { isSpace($0 - 1) && !isSpace($0) }
-        let last: Int? = (core.upperBound...end).reversed().prefix(longestWord).first {
+        let centred: Int = max(bounds.lowerBound, core.lowerBound - (length - core.count) / 2)
+        let end: Int = min(bounds.upperBound, centred + length)
+        let start: Int = max(bounds.lowerBound, end - length)
+        let maximumWordLength: Int = 24
+        let first: Int? = (start...core.lowerBound).prefix(maximumWordLength).first { isSpace($0 - 1) && !isSpace($0) }
+        let last: Int? = (core.upperBound...end).reversed().prefix(maximumWordLength).first {
             isSpace($0) && !isSpace($0 - 1)
         }
         return (first ?? start)..<(last ?? end)

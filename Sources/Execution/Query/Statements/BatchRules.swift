@@ -30,11 +30,11 @@ package enum BatchRules {
                 throw .invalid(message: "Timestamp must be set either on BATCH or individual statements")
             }
         }
-        let hasOthers: Bool = plans.contains { !$0.isCounter }
-        if kind == .counter, hasOthers {
+        let hasNonCounters: Bool = plans.contains { !$0.isCounter }
+        if kind == .counter, hasNonCounters {
             throw .invalid(message: "Cannot include non-counter statement in a counter batch")
         }
-        if hasCounters, hasOthers {
+        if hasCounters, hasNonCounters {
             throw .invalid(message: "Counter and non-counter mutations cannot exist in the same batch")
         }
         if kind == .logged, hasCounters {

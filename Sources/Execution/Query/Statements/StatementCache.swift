@@ -120,27 +120,27 @@ package struct StatementCache {
         if let index = entryIndexes[id] { remove(at: index) }
     }
 
-    private mutating func remove(at place: Int32) {
-        unlink(place)
-        for slot in memoIndexes.indices where memoIndexes[slot] == place { memoIndexes[slot] = StatementCache.none }
-        for id in entries[Int(place)].ids { entryIndexes[id] = nil }
-        byteCount -= entries[Int(place)].byteCount
-        entries[Int(place)].statement = nil
-        entries[Int(place)].ids = []
-        free.append(place)
+    private mutating func remove(at entryIndex: Int32) {
+        unlink(entryIndex)
+        for slot in memoIndexes.indices where memoIndexes[slot] == entryIndex { memoIndexes[slot] = StatementCache.none }
+        for id in entries[Int(entryIndex)].ids { entryIndexes[id] = nil }
+        byteCount -= entries[Int(entryIndex)].byteCount
+        entries[Int(entryIndex)].statement = nil
+        entries[Int(entryIndex)].ids = []
+        free.append(entryIndex)
     }
 
-    private mutating func unlink(_ place: Int32) {
-        let newer: Int32 = entries[Int(place)].newer
-        let older: Int32 = entries[Int(place)].older
+    private mutating func unlink(_ entryIndex: Int32) {
+        let newer: Int32 = entries[Int(entryIndex)].newer
+        let older: Int32 = entries[Int(entryIndex)].older
         if newer == StatementCache.none { newest = older } else { entries[Int(newer)].older = older }
         if older == StatementCache.none { oldest = newer } else { entries[Int(older)].newer = newer }
     }
 
-    private mutating func linkAsNewest(_ place: Int32) {
-        entries[Int(place)].newer = StatementCache.none
-        entries[Int(place)].older = newest
-        if newest == StatementCache.none { oldest = place } else { entries[Int(newest)].newer = place }
-        newest = place
+    private mutating func linkAsNewest(_ entryIndex: Int32) {
+        entries[Int(entryIndex)].newer = StatementCache.none
+        entries[Int(entryIndex)].older = newest
+        if newest == StatementCache.none { oldest = entryIndex } else { entries[Int(newest)].newer = entryIndex }
+        newest = entryIndex
     }
 }

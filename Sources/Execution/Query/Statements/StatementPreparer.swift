@@ -85,7 +85,7 @@ package struct StatementPreparer {
             try table.views.rejectTruncation()
             return .truncate(table)
         case .backup(let backup): return .backup(try BackupPlan(backup, keyspace: keyspace))
-        case .createView where markers.count > 0: throw ViewFilter.bindMarkerRefusal
+        case .createView where markers.count > 0: throw ViewFilter.bindMarkerError
         case .createView, .alterView, .dropView: return .schema(statement)
         case .use(let name): return .use(name)
         case .describe(let describe): return .describe(describe)

@@ -120,8 +120,8 @@ public struct RequestStatistics: Sendable {
         case timeout, unavailable, failure
     }
 
-    public mutating func note(_ mishap: Mishap, _ kind: RequestKind) {
-        switch mishap {
+    public mutating func note(_ failureKind: Mishap, _ kind: RequestKind) {
+        switch failureKind {
         case .timeout: kinds[kind.rawValue].timeouts &+= 1
         case .unavailable: kinds[kind.rawValue].unavailables &+= 1
         case .failure: kinds[kind.rawValue].failures &+= 1
@@ -135,7 +135,7 @@ public struct RequestStatistics: Sendable {
     }
 
     /// - Parameter kind: 0 for logged, 1 for unlogged, 2 for counters.
-    package mutating func noteBatch(_ kind: Int, partitions: Int) {
+    package mutating func recordBatch(_ kind: Int, partitions: Int) {
         batchPartitions[min(max(kind, 0), 2)].record(UInt64(max(0, partitions)))
     }
 
@@ -153,12 +153,12 @@ public struct RequestStatistics: Sendable {
 
     /// Adds another shard's statistics.
     public mutating func add(_ other: RequestStatistics) {
-        for place in kinds.indices { kinds[place].add(other.kinds[place]) }
+        for position in kinds.indices { kinds[position].add(other.kinds[position]) }
         for (table, counted) in other.byTable { tables[slot(of: table)].add(counted) }
         textStatementCount &+= other.textStatementCount
         preparedStatementCount &+= other.preparedStatementCount
         forwardedCount &+= other.forwardedCount
         shedCount &+= other.shedCount
-        for place in batchPartitions.indices { batchPartitions[place].add(other.batchPartitions[place]) }
+        for position in batchPartitions.indices { batchPartitions[position].add(other.batchPartitions[position]) }
     }
 }

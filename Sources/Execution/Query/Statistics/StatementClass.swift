@@ -40,7 +40,7 @@ extension ShardExecutor {
                 nanoseconds: host.time.monotonicNanoseconds &- start)
             return value
         } catch {
-            if let mishap = RequestStatistics.Mishap(StorageFailure.cqlError(error)) { requests.note(mishap, kind) }
+            if let failureKind = RequestStatistics.Mishap(StorageFailure.cqlError(error)) { requests.note(failureKind, kind) }
             throw error
         }
     }

@@ -27,8 +27,8 @@ enum NativeValue {
     /// which is always "none" here, and the time in milliseconds (`i64`). Returns nil if there are none.
     static func truncations(_ microseconds: [UUID: Int64]) -> [UInt8]? {
         if microseconds.isEmpty { return nil }
-        let noPlace: [UInt8] = bigint(-1) + int(0)
-        let values = microseconds.map { (key: $0.key.bytes, value: noPlace + bigint($0.value / 1_000)) }
+        let noPosition: [UInt8] = bigint(-1) + int(0)
+        let values = microseconds.map { (key: $0.key.bytes, value: noPosition + bigint($0.value / 1_000)) }
         return CollectionValue.map(values, keyType: .uuid)
     }
 

@@ -18,12 +18,12 @@ enum SchemaScope {
         var scope: Schema = schema
         scope.keyspaces = [:]
         let namesTables: Bool = table.clustering.first?.name == "table_name"
-        for (name, wanted) in slices {
+        for (name, keyspaceSlices) in slices {
             guard var keyspace = schema.keyspaces[name] else { continue }
             if namesTables {
                 // Change logs have no rows here, but determine the `cdc` column of their tables.
                 keyspace.tables = keyspace.tables.filter { name, each in
-                    each.isChangeLog || wanted.contains { mayContain($0, name) }
+                    each.isChangeLog || keyspaceSlices.contains { mayContain($0, name) }
                 }
             }
             scope.keyspaces[name] = keyspace

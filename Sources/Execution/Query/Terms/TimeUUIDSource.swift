@@ -32,10 +32,10 @@ package final class TimeUUIDSource: Sendable {
         let now: UInt64 = time.map { UInt64(bitPattern: $0.wallMicroseconds &* 10 &+ UUID.unixEpoch) } ?? 0
         var known: UInt64 = last.load(ordering: .relaxed)
         while true {
-            let wanted: UInt64 = max(now, known &+ 1)
+            let nextTimestamp: UInt64 = max(now, known &+ 1)
             let (isExchanged, original) = last.compareExchange(
-                expected: known, desired: wanted, ordering: .relaxed)
-            if isExchanged { return UUID.timeBased(timestamp: wanted, low: nodeBits) }
+                expected: known, desired: nextTimestamp, ordering: .relaxed)
+            if isExchanged { return UUID.timeBased(timestamp: nextTimestamp, low: nodeBits) }
             known = original
         }
     }

@@ -7,8 +7,8 @@ extension SelectPlan {
 
     /// Returns the effective consistency level of the read.
     func level(for context: RequestContext) -> Consistency {
-        let asked: Consistency = context.consistency
-        guard isSerialByMode, !asked.isSerial, asked != .any, asked != .nodeLocal else { return asked }
+        let requested: Consistency = context.consistency
+        guard isSerialByMode, !requested.isSerial, requested != .any, requested != .nodeLocal else { return requested }
         return context.serialConsistency == .localSerial ? .localSerial : .serial
     }
 }

@@ -8,39 +8,39 @@ import Primitives
 /// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
 extension ShardWriter {
     /// - Parameter kind: nil for a single statement.
-    func writeSerially(_ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext) async throws
+    func writeSerially(_ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext) async throws
         -> QueryResult
     {
         let levels: DecisionLevels = try decisionLevels(context)
-        if works.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
-            for work in works { try work.table.checkAcceptsTimestamps() }
+        if workItems.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
+            for work in workItems { try work.table.checkAcceptsTimestamps() }
         }
         var warnings: [String] = []
-        if let kind, works.count > 1 {
+        if let kind, workItems.count > 1 {
             // Measure copies, because the mutations get their timestamps later.
             var size: BatchSize = BatchSize(limits)
-            for var work in works { try size.add(&work) }
-            warnings = size.warnings(works, kind)
+            for var work in workItems { try size.add(&work) }
+            warnings = size.warnings(workItems, kind)
         }
         do {
-            if works.count == 1, !works[0].deletesRanges {
-                _ = try await decide(works[0], isBatch: kind != nil, levels, context.trace)
+            if workItems.count == 1, !workItems[0].deletesRanges {
+                _ = try await decide(workItems[0], isBatch: kind != nil, levels, context.trace)
             } else {
-                try await commit(works, levels, context.trace)
+                try await commit(workItems, levels, context.trace)
             }
         } catch {
             let batch: WriteType = kind == .logged ? .batch : .unloggedBatch
-            throw ShardWriter.asPlainFailure(coordination.view.translated(error), works.count == 1 ? .simple : batch)
+            throw ShardWriter.asPlainFailure(coordination.view.translated(error), workItems.count == 1 ? .simple : batch)
         }
         return QueryResult(.void, warnings: warnings)
     }
 
-    private func commit(_ works: [PartitionWork], _ levels: DecisionLevels, _ trace: RequestTrace?) async throws {
-        if works.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
-        try TransactionRun.check(partitionCount: works.count, keyByteCount: works.reduce(0) { $0 + $1.key.count })
+    private func commit(_ workItems: [PartitionWork], _ levels: DecisionLevels, _ trace: RequestTrace?) async throws {
+        if workItems.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
+        try TransactionRun.check(partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
         let (budget, now): (TransactionBudget, Int64) = (TransactionBudget(host.time), host.time.wallSeconds)
-        let deleted: [DeletedTimes] = works.map { _ in DeletedTimes() }
-        let partitions: [TransactionRequest.Partition] = try zip(works, deleted).map { work, times in
+        let deleted: [DeletedTimes] = workItems.map { _ in DeletedTimes() }
+        let partitions: [TransactionRequest.Partition] = try zip(workItems, deleted).map { work, times in
             try TransactionPlanner.check(work.table)
             let rows: PartitionRead = budget.read(
                 rows: try work.clusteringKeys(), of: work.key, in: work.table, nowSeconds: now)
@@ -50,10 +50,10 @@ extension ShardWriter {
         }
         let request: TransactionRequest = TransactionRequest(partitions, levels, configuration.timeouts, trace)
         let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { snapshots in
-            works.first?.steps.first?.bindings.work.reset()
+            workItems.first?.steps.first?.bindings.work.reset()
             let earliest: Int64 = dataClock.next()
-            let mutations: [[UInt8]] = try works.indices.map { (index: Int) in
-                let (work, pages): (PartitionWork, [MergedPage]) = (works[index], snapshots[index].pages[0])
+            let mutations: [[UInt8]] = try workItems.indices.map { (index: Int) in
+                let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], snapshots[index].pages[0])
                 let time: Int64 = max(earliest, try deleted[index].time(after: pages, of: work))
                 return try work.written(at: time, tie: host.entropy.next(), host.entropy)
                     .encoded(after: try StoredPartition(pages))

@@ -13,7 +13,7 @@ extension TermBinder {
                 message: "Type error: cannot assign \(Term.reference(reference).cqlText) (type \(found.cqlName)) to "
                     + "\(name) (type \(type.cqlName)); convert it with CAST")
         }
-        markers.transaction?.noteUse(of: try value(of: reference))
+        markers.transaction?.recordUse(of: try value(of: reference))
         return expression
     }
 

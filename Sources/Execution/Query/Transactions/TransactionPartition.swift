@@ -84,11 +84,11 @@ struct TransactionPartition {
         for (index, step) in steps[branch].enumerated() {
             branchWork.steps[index] = try bound(step, to: bindings, current)
             // Ten list paths fit in a microsecond. The last must not exceed `timestamp`; the next write is later.
-            let listPlaces: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
+            let listPathSource: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPathCount() / 10)
             var own: PartitionWork = PartitionWork(table: table, key: key, steps: [branchWork.steps[index]])
                 .written(at: timestamp, tie: 0, entropy, isDecided: true)
-            own.steps[0].listPathSource = listPlaces
+            own.steps[0].listPathSource = listPathSource
             timestamp += TransactionPartition.microsecondsPerStep
             let mutation: [UInt8] = try own.evaluated(after: current)
             if mutation.isEmpty { continue }

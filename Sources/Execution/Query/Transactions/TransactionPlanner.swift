@@ -36,9 +36,9 @@ struct TransactionPlanner {
             for modification in branch.modifications { own.append(try write(modification, &markers)) }
             writes.append(own)
         }
-        var answered: CompiledTable? = values.variables.first?.select.table
-        if case .select(let select) = answer { answered = answered ?? select.table }
-        guard let table = answered ?? writes.first?.first?.plan.table, !writes.isEmpty || !metadata.columns.isEmpty
+        var readTable: CompiledTable? = values.variables.first?.select.table
+        if case .select(let select) = answer { readTable = readTable ?? select.table }
+        guard let table = readTable ?? writes.first?.first?.plan.table, !writes.isEmpty || !metadata.columns.isEmpty
         else {
             throw .invalid(message: "The transaction neither returns nor writes anything")
         }
@@ -168,8 +168,8 @@ struct TransactionPlanner {
     private func type(of terms: [Term], _ binder: TermBinder) throws(CQLError) -> CQLType {
         var types: [CQLType] = []
         for term in terms { if let type = try binder.type(of: term) { types.append(type) } }
-        let common: CQLType? = types.first { (wanted: CQLType) in
-            types.allSatisfy { ScalarFunctions.isAssignable($0, to: wanted) }
+        let common: CQLType? = types.first { (target: CQLType) in
+            types.allSatisfy { ScalarFunctions.isAssignable($0, to: target) }
         }
         guard let type = common ?? types.first else {
             throw .invalid(

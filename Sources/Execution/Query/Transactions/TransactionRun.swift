@@ -123,9 +123,9 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func add(_ write: TransactionPlan.Write, to branch: Int) throws {
-        var works: [PartitionWork] = []
-        try executor.writer.partition([(write.plan, bindings.values)], nil, isConditional: true, context, into: &works)
-        for work in works {
+        var workItems: [PartitionWork] = []
+        try executor.writer.partition([(write.plan, bindings.values)], nil, isConditional: true, context, into: &workItems)
+        for work in workItems {
             let step: ModificationExecution = work.steps[0]
             let named: [ClusteringSlice] = try step.plan.restrictions.slices(work.table, step.bindings)
             try count(named)
@@ -189,12 +189,12 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func runBetweenTruncations() async throws -> QueryResult {
-        let works: [PartitionWork] = partitions.map { $0.work(of: $0.steps.flatMap(\.self)) }.filter {
+        let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps.flatMap(\.self)) }.filter {
             !$0.steps.isEmpty
         }
-        if executor.isGuarded { try executor.chargeWrites(works, context) }
-        guard executor.writer.writesToFeed(works) else { return try await commit() }
-        return try await executor.writer.betweenTruncations(of: works, context) { try await commit() }
+        if executor.isGuarded { try executor.chargeWrites(workItems, context) }
+        guard executor.writer.writesToFeed(workItems) else { return try await commit() }
+        return try await executor.writer.betweenTruncations(of: workItems, context) { try await commit() }
     }
 
     private func commit() async throws -> QueryResult {
@@ -253,7 +253,7 @@ final class TransactionRun: @unchecked Sendable {
         }
         let hasRow: [Bool] = results.map { $0.rowCount > 0 }
         let branch: Int? = try plan.branches.firstIndex { try $0.condition?.holds(bindings, hasRow: hasRow) ?? true }
-        var (executed, works): ([ModificationExecution], [PartitionWork]) = ([], outcome.map { [$0.work] } ?? [])
+        var (executed, workItems): ([ModificationExecution], [PartitionWork]) = ([], outcome.map { [$0.work] } ?? [])
         var byteCount: Int = 0
         let timestamp: Int64 = executor.nextTimestamp()
         for (index, partition) in partitions.enumerated() {
@@ -265,10 +265,10 @@ final class TransactionRun: @unchecked Sendable {
             try TransactionRun.check(writtenByteCount: byteCount)
             evaluation.mutations[index] = written.mutation
             executed += written.executed
-            works.append(partition.work(of: []))
+            workItems.append(partition.work(of: []))
         }
-        if executor.isGuarded, !works.isEmpty {
-            evaluation.warnings += try executor.checkWrites(executed, to: works, sentContext)
+        if executor.isGuarded, !workItems.isEmpty {
+            evaluation.warnings += try executor.checkWrites(executed, to: workItems, sentContext)
         }
         return evaluation
     }

@@ -33,7 +33,7 @@ struct TransactionSelect: Sendable {
 
     /// The clustering key, if a command reads exactly one row.
     func row(of command: ReadCommand) -> [UInt8]? {
-        let isWholeKey: Bool = plan.restrictions.valuedClusteringCount == plan.table.clustering.count
+        let isWholeKey: Bool = plan.restrictions.exactClusteringCount == plan.table.clustering.count
         return isWholeKey && command.slices.count == 1 ? command.slices[0].start : nil
     }
 
@@ -42,13 +42,13 @@ struct TransactionSelect: Sendable {
         let first: SelectRun = try makeRead().run
         let sizing: PageSizing = PageSizing(plan, perPartitionLimit: first.limits.perPartitionLimit, isRange: false)
         let page: PageRequest = plan.table.pageRequest(
-            command, nowSeconds: bindings.nowSeconds, rowLimit: min(first.wantedRowCount, sizing.rowLimit))
+            command, nowSeconds: bindings.nowSeconds, rowLimit: min(first.rowCountToFetch, sizing.rowLimit))
         let mayEndEarly: Bool = plan.isDistinct || plan.limit != nil || plan.perPartitionLimit != nil
         return budget.read(page) { (pages: [MergedPage]) in
             guard mayEndEarly, pages.last?.covered != nil else { return false }
             let run: SelectRun = try makeRead().run
             try drive(run, over: pages, until: budget.evaluationDeadline())
-            return run.isDone || run.needsNoMoreOfPartition
+            return run.isDone || run.canSkipRestOfPartition
         }
     }
 

@@ -74,7 +74,7 @@ final class TransactionValues: @unchecked Sendable {
         return value
     }
 
-    func noteUse(of value: Value) {
+    func recordUse(of value: Value) {
         if value.maskedColumn != nil { maskedUses.append(value) }
     }
 
@@ -82,8 +82,8 @@ final class TransactionValues: @unchecked Sendable {
     func applying(
         _ sign: ArithmeticOperator, _ operand: Term, to column: CompiledColumn, _ binder: inout TermBinder
     ) throws(CQLError) -> Expression {
-        let isMoment: Bool = column.type == .timestamp || column.type == .date
-        let natural: CQLType = isMoment ? .duration : column.type
+        let isTemporal: Bool = column.type == .timestamp || column.type == .date
+        let natural: CQLType = isTemporal ? .duration : column.type
         let type: CQLType = try binder.type(of: operand) ?? natural
         let function: ScalarFunction = try Arithmetic.function(
             sign, FunctionArgument(text: column.name, type: column.type),

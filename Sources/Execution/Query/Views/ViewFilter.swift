@@ -90,7 +90,7 @@ package struct ViewFilter {
         return filters
     }
 
-    static var bindMarkerRefusal: CQLError {
+    static var bindMarkerError: CQLError {
         .invalid(message: "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements")
     }
 

@@ -30,8 +30,8 @@ import Testing
 
         /// Carries a statement out; returns the sentence with which it is refused.
         mutating func refusal(_ text: String, by role: String = "root") throws -> String? {
-            let actor = Principal(role, metadata.access, isChecked: isChecked)
-            let context = RoleTransition.Context(actor: actor, keyspace: nil, passwordHash: "hash")
+            let principal = Principal(role, metadata.access, isChecked: isChecked)
+            let context = RoleTransition.Context(principal: principal, keyspace: nil, passwordHash: "hash")
             do {
                 let transition = try RoleTransition.applying(
                     try CQLParser.parse(text).statement, to: metadata, context)

@@ -159,13 +159,13 @@ import Testing
     }
 
     /// The sentence with which somebody is refused; nil when he is not.
-    private func refusal(_ text: String, by actor: Principal, isPrepared: Bool = false) throws -> String? {
+    private func refusal(_ text: String, by principal: Principal, isPrepared: Bool = false) throws -> String? {
         // A schema change is checked again, against the rules in the metadata.
         try node.world.run { [log = node.log] in
             _ = try await log.change(timeout: .seconds(10)) { before in
                 var after = before
-                after.access = actor.rules
-                return before.access == actor.rules ? nil : after
+                after.access = principal.rules
+                return before.access == principal.rules ? nil : after
             }
         }
         let group: ShardGroup = node.group
@@ -173,12 +173,12 @@ import Testing
             try node.world.run {
                 try await group.run(on: 0) { executor in
                     var context = RequestContext(keyspace: "ks")
-                    context.login = Login(actor)
+                    context.login = Login(principal)
                     let statement =
                         isPrepared
                         ? try await executor.prepare(text, keyspace: "ks") : try executor.parse(text, keyspace: "ks")
                     if case .access(let change) = statement.plan {
-                        try Self.apply(change, by: actor, executor.catalog.schema)
+                        try Self.apply(change, by: principal, executor.catalog.schema)
                     } else {
                         _ = try await executor.execute(statement, [], context)
                     }
@@ -193,16 +193,16 @@ import Testing
     }
 
     /// The rules of the actor are those of no cluster.
-    private static func apply(_ change: Statement, by actor: Principal, _ schema: Schema) throws {
-        if try RoleLists(actor: actor, schema: schema, keyspace: "ks").result(to: change) != nil { return }
+    private static func apply(_ change: Statement, by principal: Principal, _ schema: Schema) throws {
+        if try RoleLists(principal: principal, schema: schema, keyspace: "ks").result(to: change) != nil { return }
         let address = SocketAddress.loopback(port: 7000)
         let founder = Member(
             id: NodeID(UUID(high: 1, low: 2)), internode: address, native: address, datacenter: "dc1", rack: "rack1",
             tokens: [Token(0)], state: .normal, releaseVersion: "1")
         var metadata = ClusterMetadata(
             founder: founder, clusterID: UUID(high: 1, low: 1), clusterName: "one", schema: schema, formats: .roles)
-        metadata.access = actor.rules
-        let context = RoleTransition.Context(actor: actor, keyspace: "ks", passwordHash: "hash")
+        metadata.access = principal.rules
+        let context = RoleTransition.Context(principal: principal, keyspace: "ks", passwordHash: "hash")
         #expect(try RoleTransition.applying(change, to: metadata, context) != nil)
     }
 
@@ -230,8 +230,8 @@ import Testing
             "BACKUP CLUSTER TO 'u'", "RESTORE CLUSTER FROM 'u'", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u'",
         ], [true, false])
     func theClusterScopeNeedsASuperuser(text: String, isChecked: Bool) throws {
-        let actor: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
-        #expect(try refusal(text, by: actor)?.hasPrefix("Only superusers") == true)
+        let principal: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
+        #expect(try refusal(text, by: principal)?.hasPrefix("Only superusers") == true)
     }
 
     @Test(arguments: ["SHOW BACKUPS IN 'u'", "VERIFY BACKUP IN 'u'"], [Permission.backup, .restore])

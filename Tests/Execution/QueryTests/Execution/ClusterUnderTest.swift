@@ -67,7 +67,7 @@ final class ClusterUnderTest: @unchecked Sendable {
         nodes[index] = try world.run { [self] in
             try await ClusterNode.start(members[index], of: members, on: machines[index].host, schema, limits, formats)
         }
-        tell()
+        publishLiveness()
     }
 
     // MARK: Who is up
@@ -75,7 +75,7 @@ final class ClusterUnderTest: @unchecked Sendable {
     func kill(_ index: Int) {
         machines[index].kill()
         nodes[index] = nil
-        tell()
+        publishLiveness()
     }
 
     func restart(_ index: Int) throws {
@@ -90,7 +90,7 @@ final class ClusterUnderTest: @unchecked Sendable {
     }
 
     /// Tells every node who is up.
-    func tell() {
+    func publishLiveness() {
         for case let node? in nodes {
             for index in nodes.indices { node.liveness.set(ClusterUnderTest.id(index), alive: nodes[index] != nil) }
         }
@@ -101,7 +101,7 @@ final class ClusterUnderTest: @unchecked Sendable {
         guard let node = nodes[index] else { return }
         for other in nodes.indices where other != index { node.liveness.set(ClusterUnderTest.id(other), alive: false) }
         try body(self)
-        tell()
+        publishLiveness()
     }
 
     // MARK: Statements

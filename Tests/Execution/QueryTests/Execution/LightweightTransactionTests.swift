@@ -301,10 +301,10 @@ extension ClusterUnderTest {
     fileprivate func atOnce(_ statements: [(text: String, node: Int)]) throws -> [String] {
         var targets: [(text: String, node: ClusterNode)] = []
         for statement in statements { targets.append((statement.text, try #require(nodes[statement.node]))) }
-        let works: [(text: String, node: ClusterNode)] = targets
+        let workItems: [(text: String, node: ClusterNode)] = targets
         return try world.run {
             try await withThrowingTaskGroup(of: (Int, String).self) { group in
-                for (index, work) in works.enumerated() {
+                for (index, work) in workItems.enumerated() {
                     group.addTask {
                         let context = RequestContext(consistency: .quorum, keyspace: "ks")
                         let result: QueryResult = try await work.node.execute(work.text, [], context)
@@ -312,7 +312,7 @@ extension ClusterUnderTest {
                         return (index, NodeUnderTest.texts(rows).joined(separator: "; "))
                     }
                 }
-                var answers: [String] = Array(repeating: "", count: works.count)
+                var answers: [String] = Array(repeating: "", count: workItems.count)
                 for try await (index, answer) in group { answers[index] = answer }
                 return answers
             }

@@ -74,10 +74,10 @@ import Testing
 
     @Test func aNodeWhoseClockMostOthersKnowToBeWrongGivesNoTimes() throws {
         let node = try NodeUnderTest(Self.table, "CREATE TABLE counts (k int PRIMARY KEY, n counter)")
-        var standing = ClockSkew()
-        standing.isFarOff = true
-        standing.aheadMicroseconds = 600_000_000
-        node.group.executors[0].coordination.view.clock.data.apply(standing)
+        var skew = ClockSkew()
+        skew.isFarOff = true
+        skew.aheadMicroseconds = 600_000_000
+        node.group.executors[0].coordination.view.clock.data.apply(skew)
         let insert = "INSERT INTO t (k, c, v) VALUES (1, 1, 'x')"
         for statement in [insert, insert + " IF NOT EXISTS", "BEGIN BATCH \(insert); APPLY BATCH"] {
             guard case .overloaded(let message) = node.refusal(statement) else {

@@ -30,8 +30,8 @@ import Testing
 
     @Test func failedBatchAttemptsBackOff() {
         var schedule: BatchSchedule = BatchSchedule()
-        schedule.noteAttempt(rowCount: 1)
-        schedule.noteAttempt(rowCount: 0)
+        schedule.recordAttempt(rowCount: 1)
+        schedule.recordAttempt(rowCount: 0)
         schedule.countStep()
         #expect(!schedule.isDue)
         schedule.countStep()

@@ -45,7 +45,7 @@ import Testing
                 let context = RequestContext(timestamp: SimpleBatchTests.timestamp)
                 let batch: SimpleBatch? = body.withUnsafeBytes { executor.simpleBatch(request, $0, version, context) }
                 return (
-                    batch?.works.map { $0.mutation ?? [] }, try? general(prepared, statements.map(\.values), executor)
+                    batch?.workItems.map { $0.mutation ?? [] }, try? general(prepared, statements.map(\.values), executor)
                 )
             }
         }
@@ -54,20 +54,20 @@ import Testing
     private func general(_ prepared: [PreparedStatement], _ values: [[[UInt8]?]], _ executor: ShardExecutor) throws
         -> [[UInt8]]
     {
-        var works: [PartitionWork] = []
+        var workItems: [PartitionWork] = []
         for (statement, values) in zip(prepared, values) {
             guard case .modification(let plan) = statement.plan else { continue }
             let bindings = executor.bindings(values.map { $0.map { .bytes($0) } ?? .null }, RequestContext())
             let times = try WriteTimes(plan, bindings, defaultTimestamp: SimpleBatchTests.timestamp)
             let step = ModificationExecution(plan: plan, bindings: bindings, times: times)
             let key: [UInt8] = try plan.restrictions.partitionKeys(plan.table, bindings)[0]
-            if let place = works.firstIndex(where: { $0.table === plan.table && $0.key == key }) {
-                works[place].steps.append(step)
+            if let position = workItems.firstIndex(where: { $0.table === plan.table && $0.key == key }) {
+                workItems[position].steps.append(step)
             } else {
-                works.append(PartitionWork(table: plan.table, key: key, steps: [step]))
+                workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
             }
         }
-        return try works.map { try $0.encoded(after: StoredPartition()) }
+        return try workItems.map { try $0.encoded(after: StoredPartition()) }
     }
 
     @Test(arguments: 1...20 as ClosedRange<UInt64>) func theMutationsAreThoseOfTheGeneralWay(seed: UInt64) throws {

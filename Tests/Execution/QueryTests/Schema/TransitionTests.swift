@@ -171,15 +171,15 @@ import Testing
             "'class': 'NetworkTopologyStrategy', 'dc1': 3, 'dc2': 0", false
         ),
     ])
-    func whoeverNeedsAFullRepairIsTold(before: String, after: String, isTold: Bool) throws {
+    func warnsWhenAFullRepairIsNeeded(before: String, after: String, expectsWarning: Bool) throws {
         var sandbox = try SchemaSandbox()
         sandbox.formats = .indexes
         sandbox.dataCenters = ["dc1": 3, "dc2": 2]
         try sandbox.apply("CREATE KEYSPACE a WITH replication = {\(before)}")
         let altered = try sandbox.apply("ALTER KEYSPACE a WITH replication = {\(after)}")
-        let told: [String] = altered.warnings.filter { $0.contains("nodetool repair --full a") }
-        #expect(told.count == (isTold ? 1 : 0))
-        #expect(told.allSatisfy { $0.contains("you need to run a full (-full) repair to distribute the data.") })
+        let repairWarnings: [String] = altered.warnings.filter { $0.contains("nodetool repair --full a") }
+        #expect(repairWarnings.count == (expectsWarning ? 1 : 0))
+        #expect(repairWarnings.allSatisfy { $0.contains("you need to run a full (-full) repair to distribute the data.") })
     }
 
     @Test func replicationOfTracesCanBeChangedAndSurvivesARestart() throws {

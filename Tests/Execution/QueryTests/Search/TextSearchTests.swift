@@ -208,7 +208,7 @@ import Testing
         cluster.nodes[0]?.liveness.set(ClusterUnderTest.id(2), alive: true)
         let twice = "SELECT bm25(body, 'a'), bm25(body, 'b') FROM t WHERE k = \(own) USING TIMEOUT 1s"
         #expect(try cluster.run(twice, on: 0, .one).warnings.count == 1)
-        cluster.tell()
+        cluster.publishLiveness()
         #expect(try cluster.run(select, on: 0, .one).warnings.first?.hasPrefix("BM25 scores are approximate") == true)
     }
 
