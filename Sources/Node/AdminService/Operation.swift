@@ -68,6 +68,10 @@ package final class Operation: Sendable {
     /// Whether a stop was requested. The task checks this between steps.
     package var isStopRequested: Bool { status.withLock(\.isStopRequested) }
 
+    func checkCancellation() throws {
+        if isStopRequested { throw CancellationError() }
+    }
+
     func end(_ state: OperationReport.State, reason: String? = nil, result: JSONValue = .null) {
         status.withLock { status in
             status.state = state

@@ -171,4 +171,12 @@ extension JSONRecord {
         for value in try list(name) { endpoints.append(try Endpoint(json: value)) }
         return endpoints
     }
+
+    /// Tokens are strings, because JSON parsers that read all numbers as doubles would round them.
+    func ringTokens() throws(MalformedReport) -> [Int64] {
+        try texts("tokens").map { (text) throws(MalformedReport) in
+            guard let token = Int64(text) else { throw MalformedReport("A token is not a number.") }
+            return token
+        }
+    }
 }

@@ -48,7 +48,7 @@ package struct GossipReport: Report {
             let record = try JSONRecord(json)
             self.init(
                 id: try record.text("host_id"),
-                endpoint: Endpoint(try record.text("address"), try record.integer("port")),
+                endpoint: try Endpoint(json: json),
                 isUp: try record.text("status") == "up", generation: try record.integer("generation"),
                 heartbeat: try record.integer("heartbeat"), values: try record.reports("values", of: Value.self))
         }
@@ -94,7 +94,7 @@ package struct DetectorReport: Report {
         package init(json: JSONValue) throws(MalformedReport) {
             let record = try JSONRecord(json)
             self.init(
-                endpoint: Endpoint(try record.text("address"), try record.integer("port")),
+                endpoint: try Endpoint(json: json),
                 isUp: try record.text("status") == "up", phi: try record.decimal("phi"),
                 meanIntervalMilliseconds: try record.decimal("mean_interval_ms"))
         }

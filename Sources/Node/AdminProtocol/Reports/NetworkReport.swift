@@ -70,7 +70,7 @@ package struct NetworkReport: Report {
         package init(json: JSONValue) throws(MalformedReport) {
             let record = try JSONRecord(json)
             self.init(
-                endpoint: Endpoint(try record.text("address"), try record.integer("port")),
+                endpoint: try Endpoint(json: json),
                 lane: try record.text("lane"), connections: try record.integer("connections"),
                 sentMessages: try record.integer("sent_messages"), sentBytes: try record.integer("sent_bytes"),
                 receivedMessages: try record.integer("received_messages"),

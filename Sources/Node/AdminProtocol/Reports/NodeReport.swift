@@ -173,14 +173,10 @@ package struct NodeReport: Report {
         guard let state = RingState(rawValue: try record.text("state")) else {
             throw MalformedReport("The state of the node is unknown.")
         }
-        var tokens: [Int64] = []
-        for text in try record.texts("tokens") {
-            guard let token = Int64(text) else { throw MalformedReport("A token is not a number.") }
-            tokens.append(token)
-        }
+        let tokens: [Int64] = try record.ringTokens()
         self.init(
             id: try record.text("host_id"), clusterName: try record.text("cluster_name"),
-            endpoint: Endpoint(try record.text("address"), try record.integer("port")),
+            endpoint: try Endpoint(json: json),
             native: Endpoint(try record.text("native_address"), try record.integer("native_port")),
             datacenter: try record.text("datacenter"), rack: try record.text("rack"), state: state,
             isGossiping: try record.boolean("gossip_active"),

@@ -93,7 +93,7 @@ package struct RingNode: Report {
             throw MalformedReport("The state of a node is unknown.")
         }
         self.id = try record.text("host_id")
-        self.endpoint = Endpoint(try record.text("address"), try record.integer("port"))
+        self.endpoint = try Endpoint(json: json)
         self.native = Endpoint(try record.text("native_address"), try record.integer("native_port"))
         self.datacenter = try record.text("datacenter")
         self.rack = try record.text("rack")
@@ -104,13 +104,7 @@ package struct RingNode: Report {
         self.owned = try record.optionalDecimal("owns")
         self.releaseVersion = try record.text("release_version")
         self.condition = try record.optionalText("condition")
-        self.tokens = []
-        guard record["tokens"] != nil else { return }
-        // Tokens are strings, because JSON parsers that read all numbers as doubles would round them.
-        for text in try record.texts("tokens") {
-            guard let token = Int64(text) else { throw MalformedReport("A token is not a number.") }
-            tokens.append(token)
-        }
+        self.tokens = record["tokens"] == nil ? [] : try record.ringTokens()
     }
 
     package var json: JSONValue {

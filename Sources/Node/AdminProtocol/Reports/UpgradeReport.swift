@@ -28,7 +28,7 @@ package struct UpgradeReport: Report {
             let record = try JSONRecord(json)
             self.init(
                 id: try record.text("host_id"),
-                endpoint: Endpoint(try record.text("address"), try record.integer("port")),
+                endpoint: try Endpoint(json: json),
                 isUp: try record.text("status") == "up", release: try record.optionalText("release"),
                 formats: try record.optionalInteger("formats"), isWaitedFor: try record.boolean("waited_for"))
         }

@@ -12,7 +12,7 @@ extension Node.Parts {
     /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
     func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
         while let present = metadata.current, let node = await fillingMember(of: keyspaces, in: present) {
-            if operation.isStopRequested { throw CancellationError() }
+            try operation.checkCancellation()
             operation.note(
                 "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
                     + "If they have no source, nodetool scrub --accept-loss there ends the wait")

@@ -83,7 +83,7 @@ struct ManualRepair: Sendable {
         while let metadata = parts.metadata.current,
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
         {
-            if operation.isStopRequested { throw CancellationError() }
+            try operation.checkCancellation()
             operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
             try await parts.host.time.sleep(for: ManualRepair.pollInterval)
         }

@@ -69,7 +69,7 @@ struct MaterializedViewRoutes: Sendable {
                     }
                     results.append(.record(["view": .string(name), "fixed_rows": .integer(count)]))
                 } catch {
-                    if operation.isStopRequested { throw CancellationError() }
+                    try operation.checkCancellation()
                     failures.append("The check of \(name) is incomplete: \(error).")
                 }
             }

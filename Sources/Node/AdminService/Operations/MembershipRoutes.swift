@@ -134,6 +134,12 @@ struct MembershipRoutes: Sendable {
         ]
     }
 
+    private static func requireKeyspaces(_ names: [String], in metadata: ClusterMetadata) throws(AdminFailure) {
+        for name in names where metadata.schema.keyspace(name) == nil {
+            throw .invalid("The keyspace \(name) does not exist.")
+        }
+    }
+
     private static func rebuildResult(without down: [NodeID], _ metadata: ClusterMetadata) -> JSONValue {
         if down.isEmpty { return .object([]) }
         let names: String = withAddresses(down.map(\.description).joined(separator: ", "), metadata)
@@ -152,16 +158,14 @@ struct MembershipRoutes: Sendable {
                 if let datacenter, !metadata.members.contains(where: { $0.datacenter == datacenter }) {
                     throw .invalid("Provided datacenter '\(datacenter)' is not a valid datacenter")
                 }
-                for name in names where metadata.schema.keyspace(name) == nil {
-                    throw .invalid("The keyspace \(name) does not exist.")
-                }
+                try MembershipRoutes.requireKeyspaces(names, in: metadata)
                 return self.operations.begin("rebuild") { operation in
                     try await parts.waitForNewRanges(
                         of: names.isEmpty ? metadata.schema.keyspaces.keys.sorted() : names, operation)
                     MembershipRoutes.measure(operation, parts.streams)
                     let down: Mutex<[NodeID]> = Mutex([])
                     try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
-                        if operation.isStopRequested { throw CancellationError() }
+                        try operation.checkCancellation()
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     } omitted: { nodes in
                         down.withLock { $0 = nodes }
@@ -174,13 +178,11 @@ struct MembershipRoutes: Sendable {
                 try request.refuseEmpty("keyspace")
                 let (parts, metadata) = try self.source.current()
                 let names: [String] = request.parameters("keyspace")
-                for name in names where metadata.schema.keyspace(name) == nil {
-                    throw .invalid("The keyspace \(name) does not exist.")
-                }
+                try MembershipRoutes.requireKeyspaces(names, in: metadata)
                 let isForced: Bool = request.parameter("force") == "true"
                 return self.operations.begin("cleanup") { operation in
                     try await parts.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
-                        if operation.isStopRequested { throw CancellationError() }
+                        try operation.checkCancellation()
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     }
                     return .object([])

@@ -27,7 +27,7 @@ extension SSTableRoutes {
             var corruptFiles: [JSONValue] = []
             var waits: [String] = []
             for table in tables {
-                if operation.isStopRequested { throw CancellationError() }
+                try operation.checkCancellation()
                 operation.note("\(table.keyspace).\(table.name)")
                 let outcome: ScrubOutcome = try await engine.scrub(table: table.id) {
                     await healer.healNow($0, acceptsLoss: acceptsLoss)

@@ -53,7 +53,7 @@ struct SSTableRoutes: Sendable {
         return operations.begin(name) { operation in
             SSTableRoutes.follow(tables, of: engine, operation)
             for table in tables {
-                if operation.isStopRequested { throw CancellationError() }
+                try operation.checkCancellation()
                 operation.note("\(table.keyspace).\(table.name)")
                 try await body(engine, table, operation)
             }
@@ -71,7 +71,7 @@ struct SSTableRoutes: Sendable {
         }
         return operations.begin("rebuild_index") { operation in
             for table in tables {
-                if operation.isStopRequested { throw CancellationError() }
+                try operation.checkCancellation()
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.rebuildIndexes(table: table.id, names: names)
             }
@@ -100,7 +100,7 @@ struct SSTableRoutes: Sendable {
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
             for (index, table) in tables.enumerated() {
-                if operation.isStopRequested { throw CancellationError() }
+                try operation.checkCancellation()
                 operation.note(done: index, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.flush(tables: [table.id])
@@ -168,7 +168,7 @@ struct SSTableRoutes: Sendable {
         var fileCount = 0
         var corruptions: [String] = []
         for (index, table) in tables.enumerated() {
-            if operation.isStopRequested { throw CancellationError() }
+            try operation.checkCancellation()
             operation.note(done: index, of: tables.count, unit: "tables")
             operation.note("\(table.keyspace).\(table.name)")
             let found = try await engine.verify(table: table.id)
