@@ -15,9 +15,7 @@ extension SchemaChangeApplier {
         guard let source = schema.table(sourceKeyspace, statement.source.name) else {
             throw .invalid(message: "Table '\(sourceKeyspace).\(statement.source.name)' doesn't exist")
         }
-        guard var keyspace = schema.keyspaces[keyspaceName] else {
-            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
-        }
+        var keyspace: KeyspaceDefinition = try existingKeyspace(keyspaceName)
         if keyspace.tables[name] != nil {
             if statement.ifNotExists { return noChange(keyspaceName) }
             throw .alreadyExists(keyspace: keyspaceName, table: name)

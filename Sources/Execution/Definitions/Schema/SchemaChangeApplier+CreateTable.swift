@@ -23,9 +23,7 @@ extension SchemaChangeApplier {
         let properties = try PropertyMap(statement.properties)
         try checkIsChangeable(keyspaceName, permission: "CREATE", resource: "<all tables in \(keyspaceName)>")
         try checkKeyspaceName(keyspaceName)
-        guard var keyspace = schema.keyspaces[keyspaceName] else {
-            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
-        }
+        var keyspace: KeyspaceDefinition = try existingKeyspace(keyspaceName)
         if keyspace.tables[name] != nil {
             if statement.ifNotExists { return noChange(keyspaceName) }
             throw .alreadyExists(keyspace: keyspaceName, table: name)

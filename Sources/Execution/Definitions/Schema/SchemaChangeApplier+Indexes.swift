@@ -11,9 +11,7 @@ extension SchemaChangeApplier {
         let tableName: String = statement.table.name
         try checkIsChangeable(keyspaceName, permission: "ALTER", resource: "<table \(keyspaceName).\(tableName)>")
         let (className, options) = try classAndOptions(of: statement)
-        guard var keyspace = schema.keyspaces[keyspaceName] else {
-            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
-        }
+        var keyspace: KeyspaceDefinition = try existingKeyspace(keyspaceName)
         guard let table = keyspace.tables[tableName] else {
             throw .invalid(message: "Table '\(tableName)' doesn't exist")
         }

@@ -9,9 +9,7 @@ extension SchemaChangeApplier {
         let name: String = statement.type.name
         try checkIsChangeable(keyspaceName, permission: "CREATE", resource: "<all tables in \(keyspaceName)>")
         try checkKeyspaceName(keyspaceName)
-        guard var keyspace = schema.keyspaces[keyspaceName] else {
-            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
-        }
+        var keyspace: KeyspaceDefinition = try existingKeyspace(keyspaceName)
         if keyspace.types[name] != nil {
             if statement.ifNotExists { return noChange(keyspaceName) }
             throw .invalid(message: "A user type with name '\(name)' already exists")

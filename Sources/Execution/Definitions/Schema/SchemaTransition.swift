@@ -119,6 +119,11 @@ struct SchemaChangeApplier {
             message: "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename")
     }
 
+    func existingKeyspace(_ name: String) throws(CQLError) -> KeyspaceDefinition {
+        guard let keyspace = schema.keyspaces[name] else { throw .invalid(message: "Keyspace '\(name)' doesn't exist") }
+        return keyspace
+    }
+
     /// Returns an outcome that changes nothing.
     func noChange(_ keyspace: String) -> Outcome {
         Outcome(keyspace: schema.keyspaces[keyspace], event: SchemaChange(.updated, keyspace: keyspace))

@@ -27,9 +27,7 @@ struct ViewChanges {
         try applier.checkIsChangeable(
             keyspaceName, permission: "ALTER", resource: "<table \(keyspaceName).\(statement.table.name)>")
         try checkViewsAreAvailable()
-        guard var keyspace = applier.schema.keyspaces[keyspaceName] else {
-            throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
-        }
+        var keyspace: KeyspaceDefinition = try applier.existingKeyspace(keyspaceName)
         guard let base = keyspace.tables[statement.table.name], !base.isView, !base.isChangeLog else {
             throw .invalid(message: "Base table '\(statement.table.name)' doesn't exist")
         }

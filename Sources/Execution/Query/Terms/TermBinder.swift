@@ -197,12 +197,16 @@ package struct TermBinder {
         _ name: QualifiedName, _ arguments: [Term], to type: CQLType, named receiver: String
     ) throws(CQLError) -> Expression {
         let function: ScalarFunction = try self.function(name, arguments, receiver: type)
+        try checkResult(of: function, fits: type, named: receiver)
+        return try call(function, arguments)
+    }
+
+    private func checkResult(of function: ScalarFunction, fits type: CQLType, named receiver: String) throws(CQLError) {
         guard ScalarFunctions.isAssignable(function.returnType, to: type) else {
             throw .invalid(
                 message: "Type error: cannot assign result of function \(function.name) (type "
                     + "\(function.returnType.cqlName)) to \(receiver) (type \(type.cqlName))")
         }
-        return try call(function, arguments)
     }
 
     private mutating func call(_ function: ScalarFunction, _ arguments: [Term]) throws(CQLError) -> Expression {
@@ -273,11 +277,7 @@ package struct TermBinder {
             throw .invalid(message: "Ambiguous call to function CAST: the type of its argument is not known")
         }
         let function = try Casts.function(from: source, to: CQLType(target), shown: inner.cqlText)
-        guard ScalarFunctions.isAssignable(function.returnType, to: type) else {
-            throw .invalid(
-                message: "Type error: cannot assign result of function \(function.name) (type "
-                    + "\(function.returnType.cqlName)) to \(name) (type \(type.cqlName))")
-        }
+        try checkResult(of: function, fits: type, named: name)
         return .call(function, [try bind(inner, to: source, named: name)])
     }
 
