@@ -75,7 +75,7 @@ struct FeedTruncations: Sendable {
 
     /// Orders a truncation after all stored changes and before all future ones, whatever their coordinators' clocks.
     /// Every node does this, so one that is unresponsive now advances the clocks when it does its own part.
-    func place(truncationOf base: UUID) async {
+    func orderTruncation(of base: UUID) async {
         guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
         let members: [NodeID] = members
         let first: [NodeID: FeedStatus] = await requestStatus(members, StatusRequest(log: table, base: base, time: 0))

@@ -51,7 +51,7 @@ package final class NodeChanges: Sendable {
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
-        node.truncation.beforeEmptying { [weak self] in await self?.truncations.place(truncationOf: $0) }
+        node.truncation.beforeEmptying { [weak self] in await self?.truncations.orderTruncation(of: $0) }
         node.truncation.pauseWrites { [weak self] base, deadline in
             guard let self, state.withLock({ $0.feeds.contains { $0.base.id == base } }) else { return nil }
             return try await node.replica.run(on: 0) { [truncations] _ in
@@ -67,7 +67,7 @@ package final class NodeChanges: Sendable {
             state.feeds = schema.changeFeeds
             if state.feeds.isEmpty { state.expiry.take()?.cancel() }
             guard state.expiry == nil, !state.feeds.isEmpty, !state.isStopped else { return }
-            state.expiry = host.background.run("expire changes", on: host.loops[0]) { [self] in await keepExpiring() }
+            state.expiry = host.background.run("expire changes", on: host.loops[0]) { [self] in await runExpiryLoop() }
         }
     }
 
@@ -133,7 +133,7 @@ package final class NodeChanges: Sendable {
         }
     }
 
-    private func keepExpiring() async {
+    private func runExpiryLoop() async {
         var failing: Set<UUID> = []
         var timers: [UUID: RetentionTimer] = [:]
         while true {

@@ -27,7 +27,7 @@ extension [NodeID: ReplicaFailure] {
     ///
     /// Such a request is reported as a timeout without waiting for the deadline. Its outcome on those replicas is
     /// unknown, and drivers retry after timeouts but not after failures.
-    var isSilence: Bool { values.allSatisfy { $0 == .nodeDown || $0 == .timedOut } }
+    var areAllUnresponsive: Bool { values.allSatisfy { $0 == .nodeDown || $0 == .timedOut } }
 }
 
 /// Why a request could not meet its consistency level.

@@ -24,7 +24,7 @@ package final class NodeViews: @unchecked Sendable {
     private let records: BuildRecords
     private let builder: ViewBuilder
     private let checker: ViewChecker
-    private var hasBegun: Bool = false
+    private var hasStarted: Bool = false
     private var replaying: [any BackgroundWork] = []
     /// Runs only while there are views.
     private var ticker: (any BackgroundWork)?
@@ -82,7 +82,7 @@ package final class NodeViews: @unchecked Sendable {
             // Requests are not durable, and a crash can lose writes on one side only.
             for entry in registry.entries { entry.checks.request("the node has started", at: registry.now) }
             if !registry.entries.isEmpty || !records.isEmpty { replay() }
-            hasBegun = true
+            hasStarted = true
             resume()
         }
     }
@@ -145,7 +145,7 @@ package final class NodeViews: @unchecked Sendable {
             for work in replaying { work.cancel() }
             for entry in registry.entries { builder.cancel(entry) }
             records.writeStatus = nil
-            if hasBegun { await records.save(isFinal: true) }
+            if hasStarted { await records.save(isFinal: true) }
         }.wait()
     }
 
@@ -169,7 +169,7 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    private var hasWork: Bool { hasBegun && !registry.isStopped && !(registry.entries.isEmpty && records.isEmpty) }
+    private var hasWork: Bool { hasStarted && !registry.isStopped && !(registry.entries.isEmpty && records.isEmpty) }
 
     private func resume() {
         guard hasWork else { return }

@@ -72,7 +72,7 @@ package final class ContinuousRepair: Sendable {
         /// The earliest time, in seconds, at which each range may be retried.
         var notBefore: [RangeKey: Int64] = [:]
         /// When an attempt last ended without verifying a range, within the last window.
-        var failedAt: [RangeKey: Int64] = [:]
+        var failedAtSeconds: [RangeKey: Int64] = [:]
         var work: (any BackgroundWork)?
     }
 
@@ -199,13 +199,13 @@ package final class ContinuousRepair: Sendable {
         static let limit = 256
 
         var topology: Topology?
-        var madeAtNanoseconds: UInt64 = 0
+        var createdAtNanoseconds: UInt64 = 0
         var candidateCount = 0
         var isCutShort = false
         var oldest: [RepairSchedule.Candidate] = []
 
         func isFresh(_ present: Topology, _ now: UInt64) -> Bool {
-            topology === present && now &- madeAtNanoseconds < Round.lifeNanoseconds && !(oldest.isEmpty && isCutShort)
+            topology === present && now &- createdAtNanoseconds < Round.lifeNanoseconds && !(oldest.isEmpty && isCutShort)
         }
 
         mutating func refresh(_ isPossible: (RepairTarget) -> Bool) {
@@ -223,10 +223,10 @@ package final class ContinuousRepair: Sendable {
         parts.watermarks.keep(only: ids)
         parts.missed.keep(only: ids)
         let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
-        shared.withLock { shared in shared.failedAt = shared.failedAt.filter { window.contains($0.value) } }
+        shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) } }
         var round = Round()
         round.topology = topology
-        round.madeAtNanoseconds = now
+        round.createdAtNanoseconds = now
         for table in tables {
             for target in ContinuousRepair.ranges(of: table, topology)
             where target.replicas.first(where: { parts.liveness.isAlive($0) }) == parts.local {
@@ -284,7 +284,7 @@ package final class ContinuousRepair: Sendable {
         var candidate: RepairSchedule.Candidate = RepairSchedule.Candidate(
             target: target, verifiedAtSeconds: verified, isMissed: isMissed,
             isPossible: isPossible(target), notBeforeSeconds: shared.withLock { $0.notBefore[key] } ?? .min)
-        candidate.failedAtSeconds = shared.withLock { $0.failedAt[key] }
+        candidate.failedAtSeconds = shared.withLock { $0.failedAtSeconds[key] }
         return candidate
     }
 
@@ -326,7 +326,7 @@ package final class ContinuousRepair: Sendable {
             shared.cancellation = nil
             let key = RangeKey(table: target.table.id, range: target.range)
             shared.notBefore = shared.notBefore.filter { $0.value > now }
-            if cut == nil { shared.failedAt[key] = now }
+            if cut == nil { shared.failedAtSeconds[key] = now }
             if let failure {
                 shared.counters.rangesFailed += 1
                 shared.counters.lastFailure = failure.description
@@ -358,8 +358,8 @@ package final class ContinuousRepair: Sendable {
                 let verified: Int64 = parts.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
                 let isMissed: Bool = target.range.tokens.map { parts.missed.contains(table.id, $0) } ?? false
                 var state: RangeStatus.State = schedule.isDue(verified, now) ? .due : .current
-                let made: Int64 = table.createdAtSeconds ?? startedAtSeconds
-                if schedule.isOverdue(verified, madeAtSeconds: made, now) { state = .overdue }
+                let createdAtSeconds: Int64 = table.createdAtSeconds ?? startedAtSeconds
+                if schedule.isOverdue(verified, createdAtSeconds: createdAtSeconds, now) { state = .overdue }
                 if isMissed { state = .missed }
                 if running?.table.id == table.id, let part = running?.range,
                     !target.range.intersection(part).isEmpty

@@ -20,7 +20,7 @@ final class OpenRepairs: Sendable {
 
     private struct Key: Hashable {
         let coordinator: NodeID
-        let place: RepairScope
+        let scope: RepairScope
         let session: UInt64?
     }
 
@@ -35,7 +35,7 @@ final class OpenRepairs: Sendable {
                 let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
                 repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
             }
-            let key = Key(coordinator: coordinator, place: scope, session: session)
+            let key = Key(coordinator: coordinator, scope: scope, session: session)
             // Older releases send no session, so this may replace a repair that is still running.
             let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
             repairs[key] = repair
@@ -47,27 +47,27 @@ final class OpenRepairs: Sendable {
     func noteRows(in part: RepairScope, of coordinator: NodeID) {
         repairs.withLock { repairs in
             let keys: [Key] = repairs.keys.filter { key in
-                key.coordinator == coordinator && key.place.table == part.table
-                    && key.place.tokens.overlaps(part.tokens)
+                key.coordinator == coordinator && key.scope.table == part.table
+                    && key.scope.tokens.overlaps(part.tokens)
             }
             for key in keys { repairs[key]?.hasComparedRows = true }
         }
     }
 
     func repair(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) -> Repair? {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: scope, session: session)] }
+        repairs.withLock { $0[Key(coordinator: coordinator, scope: scope, session: session)] }
     }
 
     /// Returns when a coordinator last started a repair that covers a token, or nil if none is open.
     func latestStartSeconds(at token: Token, in table: UUID, of coordinator: NodeID) -> Int64? {
         repairs.withLock { repairs in
             repairs.filter { key, _ in
-                key.coordinator == coordinator && key.place.table == table && key.place.tokens.contains(token)
+                key.coordinator == coordinator && key.scope.table == table && key.scope.tokens.contains(token)
             }.values.map(\.startedAtSeconds).max()
         }
     }
 
     func end(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: scope, session: session)] = nil }
+        repairs.withLock { $0[Key(coordinator: coordinator, scope: scope, session: session)] = nil }
     }
 }

@@ -32,7 +32,7 @@ package struct RepairReport: Sendable, Hashable {
     /// One line per range that was not repaired, with its table and the reason. At most `failureLimit`.
     package var failures: [String] = []
     /// The failures, grouped by reason.
-    package var obstacles: [RepairObstacle] = []
+    package var obstacles: [RepairFailureGroup] = []
     /// Ranges among the done ones that were repaired before the repair was resumed.
     package var resumedRangeCount: Int = 0
     package var omissions: [RepairOmission] = []
@@ -107,7 +107,7 @@ package final class RepairJob: Sendable {
     private static let planLimit: Int = 256
 
     package let id: UUID
-    private let manner: RepairStrategy
+    private let strategy: RepairStrategy
     private let state: Mutex<State>
     private let cancellation = RepairCancellation()
     private let cuts = RepairFlushTimes()
@@ -122,7 +122,7 @@ package final class RepairJob: Sendable {
         ended: @escaping @Sendable (RepairedRange) async -> Void
     ) {
         self.id = id
-        self.manner = options.repairStrategy
+        self.strategy = options.repairStrategy
         self.parts = parts
         self.ended = ended
         self.startedAtNanoseconds = parts.host.time.monotonicNanoseconds
@@ -183,7 +183,7 @@ package final class RepairJob: Sendable {
         let count: Int = min(max(1, state.withLock { $0.report.options.jobCount }), RepairOptions.jobLimit)
         let workers: [LoopWork<Void, any Error>] = (0..<min(count, max(1, targetCount))).map { _ in
             LoopWork("repair ranges", on: parts.host.loops[0], of: parts.host) { [self] in
-                while let index = takeNext() { await repair(index) }
+                while let index = claimNextRange() { await repair(index) }
             }
         }
         for worker in workers {
@@ -194,7 +194,7 @@ package final class RepairJob: Sendable {
         }
     }
 
-    private func takeNext() -> Int? {
+    private func claimNextRange() -> Int? {
         if cancellation.isCancelled { return nil }
         let epoch: UInt64? = continuation?.epoch()
         return state.withLock { state in
@@ -206,12 +206,12 @@ package final class RepairJob: Sendable {
 
     private func repair(_ index: Int) async {
         let target: RepairTarget = state.withLock { $0.targets[index] }
-        let startedAt: Int64 = parts.host.time.wallMicroseconds
+        let startedAtMicroseconds: Int64 = parts.host.time.wallMicroseconds
         let down: [NodeID] = target.replicas.filter { !parts.liveness.isAlive($0) }.sorted()
         var failure: RepairFailure? = down.isEmpty ? nil : .down(down)
         if failure == nil {
             let session = RepairSession(
-                target, manner, local: parts.local, messenger: parts.messenger, host: parts.host,
+                target, strategy, local: parts.local, messenger: parts.messenger, host: parts.host,
                 loop: parts.host.loops[0], cuts: cuts, cancellation: cancellation
             ) { [self] counts, share in
                 state.withLock { state in
@@ -219,13 +219,13 @@ package final class RepairJob: Sendable {
                     state.done[index] = max(state.done[index], min(1, share))
                 }
             }
-            if manner.isPreview { recordFindings(of: session, target) }
+            if strategy.isPreview { recordFindings(of: session, target) }
             do throws(RepairFailure) {
                 let cut: Int64? = try await session.run()
                 if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
                 if let cut, let tokens = target.range.tokens {
                     parts.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
-                } else if !manner.isPreview {
+                } else if !strategy.isPreview {
                     state.withLock { $0.report.unverifiedRangeCount += 1 }
                 }
             } catch { failure = error }
@@ -233,7 +233,7 @@ package final class RepairJob: Sendable {
         note(index, failure)
         await ended(
             RepairedRange(
-                job: id, target: target, failure: failure, startedAtMicroseconds: startedAt,
+                job: id, target: target, failure: failure, startedAtMicroseconds: startedAtMicroseconds,
                 endedAtMicroseconds: parts.host.time.wallMicroseconds))
     }
 
@@ -328,7 +328,7 @@ package final class RepairCoordinator: Sendable {
         finished: @escaping @Sendable (RepairReport) async -> Void = { _ in }
     ) throws(RepairRefusal) -> RepairJob {
         let job = RepairJob(makeID(), options, plan, parts, continuation: continuation, ended: ended)
-        let isTaken: Bool = jobs.withLock { jobs in
+        let isAdmitted: Bool = jobs.withLock { jobs in
             guard jobs.count(where: { $0.report.state == .running }) < RepairCoordinator.runningLimit else {
                 return false
             }
@@ -339,7 +339,7 @@ package final class RepairCoordinator: Sendable {
             }
             return true
         }
-        guard isTaken else { throw .tooManyJobs(limit: RepairCoordinator.runningLimit) }
+        guard isAdmitted else { throw .tooManyJobs(limit: RepairCoordinator.runningLimit) }
         parts.host.background.run("repair", on: parts.host.loops[0]) {
             await job.run()
             await finished(job.report)

@@ -42,15 +42,15 @@ package struct RepairOptions: Hashable, Sendable {
     }
 
     package var repairStrategy: RepairStrategy {
-        var manner = RepairStrategy()
-        manner.parallelism = parallelism
-        manner.isPreview = kind == .preview || kind == .validate
+        var strategy = RepairStrategy()
+        strategy.parallelism = parallelism
+        strategy.isPreview = kind == .preview || kind == .validate
         switch kind {
-        case .incremental, .preview: manner.mode = .cached
-        case .full: manner.mode = .fresh
-        case .validate: manner.mode = .verify
+        case .incremental, .preview: strategy.mode = .cached
+        case .full: strategy.mode = .fresh
+        case .validate: strategy.mode = .verify
         }
-        return manner
+        return strategy
     }
 
     fileprivate func includes(datacenter: String) -> Bool { datacenters.isEmpty || datacenters.contains(datacenter) }
@@ -128,11 +128,11 @@ package struct RepairPlan: Hashable, Sendable {
             return omit(ranges.count, of: table, replicaCount == 0 ? .noReplica : .singleReplica)
         }
         let shares: [NodeID: Double] = placement.shares
-        var isAnyWanted: Bool = false
-        for placed in ranges where RepairPlan.isWanted(placed, options, local) {
+        var isAnySelected: Bool = false
+        for placed in ranges where RepairPlan.isSelected(placed, options, local) {
             let parts: [RingRange] = options.range.map { placed.range.intersection($0) } ?? [placed.range]
             for part in parts {
-                isAnyWanted = true
+                isAnySelected = true
                 if let target = RepairPlan.target(table, part, placed.replicas, options, shares, isAlive) {
                     targets.append(target)
                     continue
@@ -143,7 +143,7 @@ package struct RepairPlan: Hashable, Sendable {
                 omit(1, of: table, ifAllUp == nil ? .notSelected : .replicasDown)
             }
         }
-        if !isAnyWanted { omit(ranges.count, of: table, options.isPrimaryOnly ? .notPrimary : .notReplica) }
+        if !isAnySelected { omit(ranges.count, of: table, options.isPrimaryOnly ? .notPrimary : .notReplica) }
     }
 
     private mutating func omit(_ rangeCount: Int, of table: RepairTable, _ cause: RepairOmission.Cause) {
@@ -172,7 +172,7 @@ package struct RepairPlan: Hashable, Sendable {
 
     /// Whether the command selects a range: one that this node replicates, or any range if tokens or `--cluster` are
     /// given.
-    private static func isWanted(_ placed: PlacedRange, _ options: RepairOptions, _ local: NodeID) -> Bool {
+    private static func isSelected(_ placed: PlacedRange, _ options: RepairOptions, _ local: NodeID) -> Bool {
         if options.isPrimaryOnly {
             let set: ReplicaSet = placed.replicas
             let primary: Int? = set.natural.indices.first { options.includes(datacenter: set.datacenter(at: $0)) }

@@ -82,9 +82,9 @@ package struct RepairSchedule: Sendable {
 
     /// Whether a range was not verified within the window.
     ///
-    /// - Parameter madeAtSeconds: the time from which the age of a range that was never verified is counted.
-    package func isOverdue(_ verifiedAtSeconds: Int64, madeAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {
-        (age(verifiedAtSeconds, nowSeconds) ?? nowSeconds - madeAtSeconds) > windowSeconds
+    /// - Parameter createdAtSeconds: the time from which the age of a range that was never verified is counted.
+    package func isOverdue(_ verifiedAtSeconds: Int64, createdAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {
+        (age(verifiedAtSeconds, nowSeconds) ?? nowSeconds - createdAtSeconds) > windowSeconds
     }
 
     /// Returns the seconds since a range was verified, or nil if it never was.

@@ -53,7 +53,7 @@ package final class RepairSession {
     private static let markRetryDelay: Duration = .milliseconds(250)
 
     private let target: RepairTarget
-    private let manner: RepairStrategy
+    private let strategy: RepairStrategy
     private let local: NodeID
     private let messenger: any Messenger
     private let host: Host
@@ -79,12 +79,12 @@ package final class RepairSession {
     var foundDifferences: (([RowDifference]) -> Void)?
 
     package init(
-        _ target: RepairTarget, _ manner: RepairStrategy, local: NodeID, messenger: any Messenger, host: Host,
+        _ target: RepairTarget, _ strategy: RepairStrategy, local: NodeID, messenger: any Messenger, host: Host,
         loop: any Loop, cuts: RepairFlushTimes? = nil, cancellation: RepairCancellation = RepairCancellation(),
         progress: @escaping @Sendable (RepairCounts, Double) -> Void = { _, _ in }
     ) {
         self.target = target
-        self.manner = manner
+        self.strategy = strategy
         self.local = local
         self.messenger = messenger
         self.host = host
@@ -125,7 +125,7 @@ package final class RepairSession {
             let done = Double(end.ordinal - tokens.lowerBound.ordinal)
             progress(RepairCounts(), done / max(1, Double(tokens.upperBound.ordinal - tokens.lowerBound.ordinal)))
         }
-        if manner.isPreview || !target.isComplete || unresolvedCount > 0 { return nil }
+        if strategy.isPreview || !target.isComplete || unresolvedCount > 0 { return nil }
         return try await mark(tokens) ? cutSeconds : nil
     }
 
@@ -139,7 +139,7 @@ package final class RepairSession {
         let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
         let body: [UInt8] = CutRequest(
             place: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
-            isPreview: manner.isPreview
+            isPreview: strategy.isPreview
         ).encoded()
         let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) {
             (bytes) throws(DecodingError) in
@@ -150,7 +150,7 @@ package final class RepairSession {
         }
         var purge: TombstonePurge = target.table.purge
         // A preview spreads nothing, and must not report tombstones that a replica has purged as differences.
-        if manner.isPreview, purge.mode == .repair { purge.mode = .timeout }
+        if strategy.isPreview, purge.mode == .repair { purge.mode = .timeout }
         let watermark: Int64 = cuts.map { $0.watermarkSeconds ?? .max }.max() ?? .max
         frame = HashFrame(
             nowSeconds: frame.nowSeconds,
@@ -167,7 +167,7 @@ package final class RepairSession {
 
     private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
         let scope = RepairScope(table: target.table.id, tokens: tokens)
-        let body: [UInt8] = LeavesRequest(place: scope, depth: depth, frame: frame, mode: manner.mode).encoded()
+        let body: [UInt8] = LeavesRequest(place: scope, depth: depth, frame: frame, mode: strategy.mode).encoded()
         var answers: [HashedLeaves?] = target.replicas.map { _ in nil }
         for group in hashGroups {
             let found = try await requestAll(.repairLeaves, group, body) { (bytes) throws(DecodingError) in
@@ -182,7 +182,7 @@ package final class RepairSession {
 
     /// The groups of replicas that hash concurrently.
     private var hashGroups: [[Int]] {
-        switch manner.parallelism {
+        switch strategy.parallelism {
         case .parallel: return [allReplicas]
         case .sequential: return allReplicas.map { [$0] }
         case .datacenterParallel:
@@ -228,7 +228,7 @@ package final class RepairSession {
             progress(counts, 0)
             if !comparison.differences.isEmpty { foundDifferences?(comparison.differences) }
             let wasResolved: Bool = unresolvedCount == 0
-            if !manner.isPreview { try await exchange(comparison.differences) }
+            if !strategy.isPreview { try await exchange(comparison.differences) }
             if wasResolved, unresolvedCount > 0 {
                 // Usually a write was in flight, and has changed the hashes since. A busy range always has some.
                 try await send()

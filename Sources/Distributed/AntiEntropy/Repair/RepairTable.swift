@@ -116,23 +116,23 @@ package struct RepairedRange: Sendable {
 }
 
 /// A reason for failure, and the number of ranges that it affected.
-package struct RepairObstacle: Hashable, Sendable {
+package struct RepairFailureGroup: Hashable, Sendable {
     package let failure: RepairFailure
     /// The failure as a message, with the display names of nodes.
     package let message: String
     package fileprivate(set) var rangeCount: Int
 }
 
-extension [RepairObstacle] {
+extension [RepairFailureGroup] {
     /// The maximum number of distinct reasons per repair.
     private static let limit = 100
 
     /// Counts one more failed range under its reason.
-    mutating func note(_ failure: RepairFailure, _ words: String) {
+    mutating func note(_ failure: RepairFailure, _ message: String) {
         if let index = firstIndex(where: { $0.failure == failure }) {
             self[index].rangeCount += 1
-        } else if count < [RepairObstacle].limit {
-            append(RepairObstacle(failure: failure, message: words, rangeCount: 1))
+        } else if count < [RepairFailureGroup].limit {
+            append(RepairFailureGroup(failure: failure, message: message, rangeCount: 1))
         }
     }
 }

@@ -170,17 +170,17 @@ package final class RepairWatermarks: Sendable {
     ///
     /// - Parameter limit: the maximum number of distinct token runs in the result.
     package func watermarks(_ table: UUID, _ ranges: TokenRanges, limit: Int = 4_096) -> TokenTimeMap {
-        var told = TokenTimeMap()
-        guard let known = known[table] else { return told }
+        var reported = TokenTimeMap()
+        guard let known = known[table] else { return reported }
         let runs = ranges.runs.flatMap { known.seconds(in: $0) }
         if runs.count > limit {
             let smallest: Int64 = runs.map(\.seconds).min() ?? TokenTimeMap.never
             let hasImports: Bool = runs.contains { $0.seconds == RepairWatermarks.imported }
-            told.raise(.minimum ... .maximum, to: hasImports ? RepairWatermarks.imported : smallest)
+            reported.raise(.minimum ... .maximum, to: hasImports ? RepairWatermarks.imported : smallest)
         } else {
-            for (tokens, seconds) in runs { told.set(tokens, to: seconds) }
+            for (tokens, seconds) in runs { reported.set(tokens, to: seconds) }
         }
-        return told
+        return reported
     }
 
     /// Returns the smallest watermark in a range, or `TokenTimeMap.never` if part of it was never repaired.

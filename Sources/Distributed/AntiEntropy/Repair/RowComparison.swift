@@ -30,19 +30,19 @@ package struct RowComparison {
     /// The position that all pages reach, or nil if they reach the end.
     package let covered: ReadMark?
 
-    private struct Place {
+    private struct PagePosition {
         var partition = 0
         /// −1 for the head.
         var row = -1
     }
 
     private let pages: [RowHashPage]
-    private var positions: [Place]
+    private var positions: [PagePosition]
 
     package init(_ pages: [RowHashPage]) {
         self.pages = pages
         self.covered = ReadMark.earliest(pages.map(\.covered), isReversed: false)
-        self.positions = pages.map { _ in Place() }
+        self.positions = pages.map { _ in PagePosition() }
         while let first = firstUnit() {
             var hashes: [UnitHash?] = pages.map { _ in nil }
             for index in pages.indices {
@@ -79,7 +79,7 @@ package struct RowComparison {
 
     /// Returns the current unit of a replica's page, or nil at its end.
     private func unit(_ index: Int) -> Unit? {
-        let cursor: Place = positions[index]
+        let cursor: PagePosition = positions[index]
         guard cursor.partition < pages[index].partitions.count else { return nil }
         let partition: RowHashPage.Partition = pages[index].partitions[cursor.partition]
         return Unit(
@@ -88,7 +88,7 @@ package struct RowComparison {
     }
 
     private func hash(_ index: Int) -> UnitHash? {
-        let cursor: Place = positions[index]
+        let cursor: PagePosition = positions[index]
         let partition: RowHashPage.Partition = pages[index].partitions[cursor.partition]
         return cursor.row < 0 ? partition.head : partition.rows[cursor.row].hash
     }

@@ -118,7 +118,7 @@ package final class RowHashPageWriter: @unchecked Sendable {
 
     /// Consumes the cursor until it ends or the page is full.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
-        var untilTurn: Int = RowHashPageWriter.rowsPerYield
+        var rowsUntilYield: Int = RowHashPageWriter.rowsPerYield
         while !isFull {
             switch try cursor.step() {
             case .blocked: try await cursor.load()
@@ -131,9 +131,9 @@ package final class RowHashPageWriter: @unchecked Sendable {
                 readByteCount += cursor.row.count
                 if let hash = try hasher.row(cursor.clustering, cursor.row) { add(cursor, hash) }
             }
-            untilTurn -= 1
-            if untilTurn <= 0 {
-                untilTurn = RowHashPageWriter.rowsPerYield
+            rowsUntilYield -= 1
+            if rowsUntilYield <= 0 {
+                rowsUntilYield = RowHashPageWriter.rowsPerYield
                 if Task.isCancelled { throw .cancelled }
                 await Task.yield()
             }

@@ -21,7 +21,7 @@ extension ChangePlan {
 
     /// Whether the old replicas whose rows may never reach the new ones are a quorum.
     private func losesQuorum(_ move: RangeMove, streamed: Set<NodeID>) -> Bool {
-        var skipped: Set<NodeID> = excused(of: move)
+        var skipped: Set<NodeID> = exempt(of: move)
         if change.isForced || change.isWithoutData { skipped.formUnion(move.before.filter { !isAlive($0) }) }
         // Self-healing fetches from former replicas only for a new replica, and only if another one stays.
         if !receivers(of: move).contains(where: streamed.contains),

@@ -118,8 +118,8 @@ package struct ChangePlan: Sendable {
         guard change.kind == .replication || hasDied else { return }
         retain(.wholeRing, isPartial: true, in: &metadata) { node, move in
             let datacenter: String? = topology.member(node)?.datacenter
-            let near: [NodeID] = move.before.filter { topology.member($0)?.datacenter == datacenter }
-            return isAlive(node) && (areMostDown(move.before) || areMostDown(near))
+            let localReplicas: [NodeID] = move.before.filter { topology.member($0)?.datacenter == datacenter }
+            return isAlive(node) && (areMostDown(move.before) || areMostDown(localReplicas))
         }
     }
 
@@ -154,11 +154,11 @@ package struct ChangePlan: Sendable {
         guard let dead = change.dead, let datacenter = topology.member(dead)?.datacenter else { return [] }
         return groups.filter { group in
             group.moves.contains { move in
-                var near: [NodeID] = move.before
+                var localReplicas: [NodeID] = move.before
                 if case .networkTopology = group.strategy {
-                    near = near.filter { topology.member($0)?.datacenter == datacenter }
+                    localReplicas = localReplicas.filter { topology.member($0)?.datacenter == datacenter }
                 }
-                return near == [dead] && move.gainers.contains(where: isAlive)
+                return localReplicas == [dead] && move.gainers.contains(where: isAlive)
                     && !change.handedOver.intersection(TokenRanges([move.range])).isEmpty
             }
         }.flatMap(\.keyspaces)
@@ -166,7 +166,7 @@ package struct ChangePlan: Sendable {
 
     /// Returns the old replicas of a range that are not waited for: the lost ones, and those of a dead datacenter that
     /// a replication change removes. Only the change of a dead node may excuse all of them.
-    func excused(of move: RangeMove) -> Set<NodeID> {
+    func exempt(of move: RangeMove) -> Set<NodeID> {
         if change.dead != nil { return lost }
         if move.before.allSatisfy(lost.contains) { return [] }
         guard let target = topology.targetStrategy(of: change) else { return lost }
@@ -185,10 +185,10 @@ package struct ChangePlan: Sendable {
     /// The replica that the receiver takes over from is sufficient: every new quorum then holds as much as the old
     /// quorum with that replica in the receiver's place. Otherwise the sources must intersect every quorum.
     ///
-    /// - Parameter isImpatient: whether a dead node's successor stops waiting for its own datacenter.
+    /// - Parameter allowsRemoteSources: whether a dead node's successor stops waiting for its own datacenter.
     /// - Returns: the sources, or else the replicas that are needed but down.
     func sources(
-        of move: RangeMove, in group: Group, for receiver: NodeID, isImpatient: Bool = false
+        of move: RangeMove, in group: Group, for receiver: NodeID, allowsRemoteSources: Bool = false
     ) -> (sources: [NodeID], missing: [NodeID]) {
         var assigned: [NodeID] = []
         if change.kind == .replication {
@@ -211,42 +211,42 @@ package struct ChangePlan: Sendable {
             return ([predecessor], [])
         }
         let cover = QuorumCover(
-            replicas: move.before, for: receiver, lost: excused(of: move), preferred: assigned,
+            replicas: move.before, for: receiver, lost: exempt(of: move), preferred: assigned,
             strategy: group.strategy, in: topology, isAlive: isAlive)
         let missing: [NodeID] = cover.missing.filter { !isForced(past: $0) }
         let isEnough: Bool =
             missing.isEmpty || group.isExpendable
-            || isImpatient && change.dead != nil && cover.coversGlobalQuorums
+            || allowsRemoteSources && change.dead != nil && cover.coversGlobalQuorums
         return isEnough ? (Set(cover.sources + assigned).sorted(), []) : ([], missing)
     }
 
     /// Returns the replica that hands a range over to `receiver`, if it is up.
     private func predecessor(of receiver: NodeID, in move: RangeMove, _ strategy: ReplicationStrategy) -> NodeID? {
-        func isNear(_ node: NodeID) -> Bool {
+        func isInLocalDatacenter(_ node: NodeID) -> Bool {
             guard case .networkTopology = strategy else { return true }
             return topology.member(node)?.datacenter == topology.member(receiver)?.datacenter
         }
-        let losers: [NodeID] = move.losers.filter(isNear)
-        guard let gainerIndex = move.gainers.filter(isNear).firstIndex(of: receiver), gainerIndex < losers.count,
+        let losers: [NodeID] = move.losers.filter(isInLocalDatacenter)
+        guard let gainerIndex = move.gainers.filter(isInLocalDatacenter).firstIndex(of: receiver), gainerIndex < losers.count,
             !lost.contains(losers[gainerIndex]), isAlive(losers[gainerIndex])
         else { return nil }
         return losers[gainerIndex]
     }
 
     /// The nodes that are down and block the change, sorted.
-    package var obstacles: [NodeID] {
+    package var blockingNodes: [NodeID] {
         if change.isWithoutData { return [] }
         let alive: Set<NodeID> = Set(topology.members.map(\.id).filter(isAlive))
-        var obstacles: Set<NodeID> = change.isForced ? [] : Set(unfenced(despite: alive))
+        var blockingNodes: Set<NodeID> = change.isForced ? [] : Set(unfenced(despite: alive))
         for group in groups where !group.isExpendable && !change.isAborting {
             for move in group.moves where !change.handedOver.contains(TokenRanges([move.range])) {
                 for node in receivers(of: move)
                 where isAwaited(node, in: move) && (isAlive(node) || !isForced(past: node)) {
-                    obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
+                    blockingNodes.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
                 }
             }
         }
-        return obstacles.sorted()
+        return blockingNodes.sorted()
     }
 }
 
@@ -263,7 +263,7 @@ extension ChangePlan {
         for group in groups where !group.isExpendable {
             for move in group.moves {
                 for replicas in change.kind == .replication ? [move.before] : [move.before, move.after] {
-                    missing.formUnion(unfenced(replicas, group.strategy, excused(of: move), sealed))
+                    missing.formUnion(unfenced(replicas, group.strategy, exempt(of: move), sealed))
                 }
             }
         }
@@ -271,7 +271,7 @@ extension ChangePlan {
     }
 
     private func unfenced(
-        _ replicas: [NodeID], _ strategy: ReplicationStrategy, _ excused: Set<NodeID>, _ sealed: Set<NodeID>
+        _ replicas: [NodeID], _ strategy: ReplicationStrategy, _ exempt: Set<NodeID>, _ sealed: Set<NodeID>
     ) -> [NodeID] {
         var datacenters: [String: [NodeID]] = ["": replicas]
         if case .networkTopology = strategy {
@@ -280,7 +280,7 @@ extension ChangePlan {
         let isFencedGlobally: Bool = replicas.count { !sealed.contains($0) } <= replicas.count / 2
         // QUORUM spans all datacenters and LOCAL_QUORUM just one. A majority in each is also a majority overall.
         return datacenters.values.flatMap { nodes -> [NodeID] in
-            let remaining: [NodeID] = nodes.filter { !excused.contains($0) }
+            let remaining: [NodeID] = nodes.filter { !exempt.contains($0) }
             let silent: [NodeID] = remaining.filter { !sealed.contains($0) }
             if remaining.count - silent.count >= min(nodes.count / 2 + 1, remaining.count) { return [] }
             // The silent nodes reach a local quorum only together with the dead node, which never responds.

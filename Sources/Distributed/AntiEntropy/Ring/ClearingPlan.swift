@@ -11,12 +11,12 @@ struct ClearingPlan {
     /// The gainers that may still hold stale rows after their request.
     private(set) var deferred: Set<NodeID> = []
 
-    /// - Parameter begun: the metadata in which the change is in progress.
-    init(_ plan: ChangePlan, for members: [NodeID], in begun: ClusterMetadata) {
-        for node in members { add(node, plan, begun) }
+    /// - Parameter metadata: the metadata in which the change is in progress.
+    init(_ plan: ChangePlan, for members: [NodeID], in metadata: ClusterMetadata) {
+        for node in members { add(node, plan, metadata) }
     }
 
-    private mutating func add(_ node: NodeID, _ plan: ChangePlan, _ begun: ClusterMetadata) {
+    private mutating func add(_ node: NodeID, _ plan: ChangePlan, _ metadata: ClusterMetadata) {
         let skipsStreams: Bool = plan.change.isForced || plan.change.isWithoutData
         var gained: TokenRanges = .none
         var stale: TokenRanges = .none
@@ -27,13 +27,13 @@ struct ClearingPlan {
             let ranges: TokenRanges = TokenRanges(moves.map(\.range))
             let unfetched: [RangeMove] = moves.filter { skipsStreams || plan.lost.isSuperset(of: $0.before) }
             let unconfirmed: TokenRanges = TokenRanges(
-                group.keyspaces.flatMap { begun.retained[$0, node].deletable.ranges })
+                group.keyspaces.flatMap { metadata.retained[$0, node].deletable.ranges })
             gained = gained.union(ranges)
             stale = stale.union(unconfirmed.intersection(ranges))
             urgent = urgent.union(unconfirmed.intersection(TokenRanges(unfetched.map(\.range))))
         }
         if gained.isEmpty { return }
-        let request: TokenRanges = gained.subtracting(ClearingPlan.spared(by: node, in: begun)).union(urgent)
+        let request: TokenRanges = gained.subtracting(ClearingPlan.spared(by: node, in: metadata)).union(urgent)
         requests[node] = request
         if !stale.subtracting(request).isEmpty { deferred.insert(node) }
     }

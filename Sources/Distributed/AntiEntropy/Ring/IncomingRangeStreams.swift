@@ -70,7 +70,7 @@ package actor IncomingRangeStreams {
         func sources() -> RangeSources {
             RangeSources(
                 changePlan, for: local, held: reception.held,
-                isImpatient: waited >= IncomingRangeStreams.localSourceTimeoutNanoseconds)
+                allowsRemoteSources: waited >= IncomingRangeStreams.localSourceTimeoutNanoseconds)
         }
         var plan: RangeSources = sources()
         if plan.free.contains(where: { !$0.isEmpty }) {
@@ -87,9 +87,9 @@ package actor IncomingRangeStreams {
         }
         #if PLANTS
         // Injected bug: report the ranges as fetched without fetching them.
-        if InjectedBug.isEnabled(.handOverEarly) { return RangeFetchStatus(state: .done, held: needed, words: "") }
+        if InjectedBug.isEnabled(.handOverEarly) { return RangeFetchStatus(state: .done, held: needed, waitReason: "") }
         if InjectedBug.isEnabled(.alterWithoutStreaming), change.kind == .replication {
-            return RangeFetchStatus(state: .done, held: needed, words: "")
+            return RangeFetchStatus(state: .done, held: needed, waitReason: "")
         }
         #endif
         if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
@@ -105,14 +105,14 @@ package actor IncomingRangeStreams {
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed, metadata.retained)
         let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
         if missing.isEmpty {
-            if unhealed.isEmpty { return RangeFetchStatus(state: .done, held: held, words: "") }
-            return RangeFetchStatus(state: .waiting, held: held, words: advice(healing: unhealed.keys.sorted()))
+            if unhealed.isEmpty { return RangeFetchStatus(state: .done, held: held, waitReason: "") }
+            return RangeFetchStatus(state: .waiting, held: held, waitReason: advice(healing: unhealed.keys.sorted()))
         }
         if plan.parts.isEmpty, reception.work == nil {
-            return RangeFetchStatus(state: .waiting, held: held, words: change.advice(waitingFor: plan.missing))
+            return RangeFetchStatus(state: .waiting, held: held, waitReason: change.advice(waitingFor: plan.missing))
         }
         return RangeFetchStatus(
-            state: reception.work == nil ? .waiting : .running, held: held, words: reception.waitReason)
+            state: reception.work == nil ? .waiting : .running, held: held, waitReason: reception.waitReason)
     }
 
     /// Deletes the stale rows of all ranges that this node gains, whether or not they have a source.
@@ -131,7 +131,7 @@ package actor IncomingRangeStreams {
         }
         receptions[id] = reception
         return RangeFetchStatus(
-            state: reception.work == nil ? .waiting : .running, held: TokenRanges.none, words: reception.waitReason)
+            state: reception.work == nil ? .waiting : .running, held: TokenRanges.none, waitReason: reception.waitReason)
     }
 
     private func runClearing(_ stale: [String: TokenRanges], for id: UUID) async {
@@ -233,9 +233,9 @@ package actor IncomingRangeStreams {
         receptions[id]?.held[part.strategy] = known.union(ranges.intersection(part.ranges))
     }
 
-    private func ended(_ id: UUID, _ words: String) {
+    private func ended(_ id: UUID, _ waitReason: String) {
         receptions[id]?.work = nil
-        receptions[id]?.waitReason = words
+        receptions[id]?.waitReason = waitReason
         receptions[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
     }
 
@@ -248,10 +248,10 @@ package actor IncomingRangeStreams {
     }
 
     package func stop() async {
-        let works: [any BackgroundWork] = receptions.values.compactMap(\.work)
+        let tasks: [any BackgroundWork] = receptions.values.compactMap(\.work)
         receptions = [:]
-        for work in works { work.cancel() }
-        for work in works { await work.wait() }
+        for work in tasks { work.cancel() }
+        for work in tasks { await work.wait() }
     }
 }
 

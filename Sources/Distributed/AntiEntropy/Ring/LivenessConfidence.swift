@@ -25,14 +25,14 @@ package final class LivenessConfidence: Sendable {
     @discardableResult
     package func update(_ metadata: ClusterMetadata?) -> Bool {
         guard let metadata else { return false }
-        let hearsAll: Bool = silent(in: metadata).isEmpty
-        let hearsMajority: Bool = metadata.voters.count(where: isAlive) >= metadata.majority
+        let areAllAlive: Bool = silent(in: metadata).isEmpty
+        let isMajorityAlive: Bool = metadata.voters.count(where: isAlive) >= metadata.majority
         let now: UInt64 = time.monotonicNanoseconds
         return confidentFromNanoseconds.withLock { start in
-            if hearsAll {
+            if areAllAlive {
                 start = 0
             } else {
-                start = hearsMajority ? start ?? now + LivenessConfidence.settleNanoseconds : nil
+                start = isMajorityAlive ? start ?? now + LivenessConfidence.settleNanoseconds : nil
             }
             return now >= start ?? .max
         }

@@ -2,7 +2,7 @@ package import Cluster
 import Coordination
 import Environment
 
-extension NodeCoordination: PlacementKeeper {
+extension NodeCoordination: PlacementControl {
     private static let settlePollInterval: Duration = .milliseconds(5)
     /// Polling backs off because each check of the hints flushes them to disk.
     private static let maximumArrivalPollInterval: Duration = .milliseconds(160)

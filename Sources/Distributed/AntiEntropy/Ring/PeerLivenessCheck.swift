@@ -47,7 +47,7 @@ package final class PeerLivenessCheck: Sendable {
     private func isSeenAlive(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
         let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
             .filter { $0 != node && $0 != local }
-        let hearing: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
+        let observers: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
             [parts, isAlive] other in
             do throws(MessageFailure) {
                 let answer: [UInt8] = try await parts.messenger.request(
@@ -56,7 +56,7 @@ package final class PeerLivenessCheck: Sendable {
                 return answer == [1]
             } catch { return !keyspace.isEmpty && isAlive(other) }
         }.confirmedTargets()
-        return !hearing.isEmpty
+        return !observers.isEmpty
     }
 
     /// Throws if a peer sees, or has seen since the ALTER, a live node in a datacenter that a replication change would
@@ -64,13 +64,13 @@ package final class PeerLivenessCheck: Sendable {
     ///
     /// This node may have missed the ALTER, but the voters that decided it overlap with those that begin the change.
     func confirmDeadDatacenters(of plan: ChangePlan) async throws {
-        let skipped: [NodeID] = Set(plan.groups.flatMap(\.moves).flatMap(plan.excused)).subtracting(plan.lost).sorted()
+        let skipped: [NodeID] = Set(plan.groups.flatMap(\.moves).flatMap(plan.exempt)).subtracting(plan.lost).sorted()
         guard let keyspace = plan.change.target?.keyspace, !skipped.isEmpty else { return }
         let name: StaticString = "who hears a datacenter"
-        let heard: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
+        let seenAlive: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
             await self.isSeenAlive($0)
         }.confirmedTargets()
-        if let node = heard.first { throw RingFailure.isSeenAlive(node) }
+        if let node = seenAlive.first { throw RingFailure.isSeenAlive(node) }
         guard parts.log.current?.formats ?? .first >= .absentNodes else { return }
         let live: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
             await self.isSeenAlive($0, sinceAltering: keyspace)
@@ -82,11 +82,11 @@ package final class PeerLivenessCheck: Sendable {
 
     /// Waits until no peer sees the node to be replaced as up. It may have come back while this node waited.
     func waitUntilSeenDown(_ node: NodeID) async throws {
-        var unheardCount: Int = 0
+        var silentRoundCount: Int = 0
         for _ in 0..<PeerLivenessCheck.silenceTimeoutSeconds {
-            unheardCount = await isSeenAlive(node) ? 0 : unheardCount + 1
+            silentRoundCount = await isSeenAlive(node) ? 0 : silentRoundCount + 1
             // One response may be lost, but hardly all of several rounds.
-            if unheardCount == PeerLivenessCheck.requiredSilentRounds { return }
+            if silentRoundCount == PeerLivenessCheck.requiredSilentRounds { return }
             try await host.time.sleep(for: .seconds(1))
         }
         throw RingFailure.isAlive(node)

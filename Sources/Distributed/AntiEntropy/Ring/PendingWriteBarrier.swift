@@ -11,7 +11,7 @@ struct PendingWriteBarrier: Sendable {
     let host: Host
     let local: NodeID
     let messenger: any Messenger
-    let keeper: any PlacementKeeper
+    let keeper: any PlacementControl
     let log: MetadataLog
 
     /// The timeout of one check. It is longer than an unanswered write takes to time out.
@@ -45,7 +45,7 @@ struct PendingWriteBarrier: Sendable {
     }
 
     /// Waits until the writes that are in flight now have finished or timed out.
-    func outlastWrites(during id: UUID, isAlive: @Sendable (NodeID) -> Bool) async throws {
+    func waitForInFlightWrites(during id: UUID, isAlive: @Sendable (NodeID) -> Bool) async throws {
         guard let metadata = log.current, let change = metadata.change(id) else { return }
         let alive: [NodeID] = metadata.members.filter { $0.state != .left }.map(\.id).filter(isAlive)
         _ = await missing(of: change, in: metadata, among: alive)

@@ -24,31 +24,31 @@ package struct QuorumCover: Sendable {
         replicas: [NodeID], for receiver: NodeID, lost: Set<NodeID>, preferred: [NodeID] = [],
         strategy: ReplicationStrategy, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
-        var near: [NodeID] = replicas
+        var localReplicas: [NodeID] = replicas
         if case .networkTopology = strategy {
-            near = replicas.filter { topology.member($0)?.datacenter == topology.member(receiver)?.datacenter }
+            localReplicas = replicas.filter { topology.member($0)?.datacenter == topology.member(receiver)?.datacenter }
         }
         #if PLANTS
-        let replicas: [NodeID] = InjectedBug.isEnabled(.ignoreRemoteSources) && !near.isEmpty ? near : replicas
+        let replicas: [NodeID] = InjectedBug.isEnabled(.ignoreRemoteSources) && !localReplicas.isEmpty ? localReplicas : replicas
         #endif
         let remaining: [NodeID] = replicas.filter { !lost.contains($0) }
-        let remainingNear: [NodeID] = remaining.filter(near.contains)
+        let remainingLocal: [NodeID] = remaining.filter(localReplicas.contains)
         // A set of (n + 1) / 2 intersects every majority of n.
         let needed: Int = min((replicas.count + 1) / 2, remaining.count)
-        let neededNear: Int = min(near.count / 2 + 1, remainingNear.count)
+        let neededLocalCount: Int = min(localReplicas.count / 2 + 1, remainingLocal.count)
         let alive: [NodeID] = remaining.filter { $0 == receiver || isAlive($0) }
         let first: [NodeID] =
             alive.filter { $0 == receiver } + alive.filter { $0 != receiver && preferred.contains($0) }
         let rest: [NodeID] = alive.filter { !first.contains($0) }
-        let ranked: [NodeID] = first + rest.filter(near.contains) + rest.filter { !near.contains($0) }
-        var chosen: [NodeID] = Array(ranked.filter(near.contains).prefix(neededNear))
-        let isCoveredNear: Bool = chosen.count == neededNear
+        let ranked: [NodeID] = first + rest.filter(localReplicas.contains) + rest.filter { !localReplicas.contains($0) }
+        var chosen: [NodeID] = Array(ranked.filter(localReplicas.contains).prefix(neededLocalCount))
+        let isCoveredLocally: Bool = chosen.count == neededLocalCount
         chosen += ranked.filter { !chosen.contains($0) }.prefix(max(0, needed - chosen.count))
         let isCovered: Bool = chosen.count >= needed
-        let wanted: [NodeID] = isCovered ? (isCoveredNear ? [] : remainingNear) : remaining
+        let required: [NodeID] = isCovered ? (isCoveredLocally ? [] : remainingLocal) : remaining
         self.coversGlobalQuorums = isCovered
-        self.missing = wanted.filter { !alive.contains($0) }.sorted()
+        self.missing = required.filter { !alive.contains($0) }.sorted()
         self.available = ranked.filter { $0 != receiver }
-        self.sources = (isCovered && isCoveredNear ? chosen : ranked).filter { $0 != receiver }.sorted()
+        self.sources = (isCovered && isCoveredLocally ? chosen : ranked).filter { $0 != receiver }.sorted()
     }
 }

@@ -25,9 +25,9 @@ actor RangeCleaner {
     /// The metadata that the node has applied or is about to apply.
     private var metadata: ClusterMetadata?
     /// The ranges that storage currently keeps, by keyspace. Nil means everything.
-    private var inForce: [String: TokenRanges]?
+    private var keptRanges: [String: TokenRanges]?
     private var withdrawalCount = 0
-    /// The value of `inForce` when ranges were last cleared, and when that result expires. Older cleanups prove
+    /// The value of `keptRanges` when ranges were last cleared, and when that result expires. Older cleanups prove
     /// nothing, because an import can add rows at any token.
     private var cleaned: (kept: [String: TokenRanges]?, untilNanoseconds: UInt64)?
     private var timer: (any BackgroundWork)?
@@ -56,9 +56,9 @@ actor RangeCleaner {
         defer { unlock() }
         let before: ClusterMetadata? = self.metadata
         self.metadata = metadata
-        guard let inForce, let before, !RangeCleaner.haveSamePlacement(before, metadata) else { return }
+        guard let keptRanges, let before, !RangeCleaner.haveSamePlacement(before, metadata) else { return }
         let needed: [String: TokenRanges] = kept(in: metadata, .streamed)
-        if inForce.allSatisfy({ name, ranges in needed[name].map(ranges.contains) ?? true }) { return }
+        if keptRanges.allSatisfy({ name, ranges in needed[name].map(ranges.contains) ?? true }) { return }
         await withdraw()
     }
 
@@ -69,8 +69,8 @@ actor RangeCleaner {
 
     func stop() async {
         isStopped = true
-        let works: [any BackgroundWork] = [timer, clearing].compactMap(\.self)
-        for work in works { work.cancel() }
+        let tasks: [any BackgroundWork] = [timer, clearing].compactMap(\.self)
+        for work in tasks { work.cancel() }
     }
 
     // MARK: Automatic cleanup
@@ -99,10 +99,10 @@ actor RangeCleaner {
 
     /// Runs a cleanup now. Returns false if the ring changed in the meantime, so that some data may be left.
     func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
-        let told: [String: TokenRanges]? = await updateKeptRanges(extent, of: keyspaces)
+        let applied: [String: TokenRanges]? = await updateKeptRanges(extent, of: keyspaces)
         let count: Int = withdrawalCount
         try await keeper.cleanup(keyspaces)
-        return count == withdrawalCount && inForce == told
+        return count == withdrawalCount && keptRanges == applied
     }
 
     /// Deletes the node's data in ranges that it is already gaining. That includes the writes that it received as a
@@ -131,8 +131,8 @@ actor RangeCleaner {
             do {
                 ranges = try RingMessages.decodeRanges(message.body)
             } catch { throw Refusal(code: RingMessages.malformedCode, reason: "\(error)") }
-            if let obstacle = try await clear(ranges) {
-                throw Refusal(code: RingMessages.unsettledCode, reason: obstacle)
+            if let waitReason = try await clear(ranges) {
+                throw Refusal(code: RingMessages.unsettledCode, reason: waitReason)
             }
             return []
         }
@@ -163,7 +163,7 @@ actor RangeCleaner {
     private func runClearing(_ ranges: TokenRanges) async {
         do {
             if try await clean(nil, .unconfirmed(ranges)) {
-                cleaned = (inForce, host.time.monotonicNanoseconds &+ RangeCleaner.clearedNanoseconds)
+                cleaned = (keptRanges, host.time.monotonicNanoseconds &+ RangeCleaner.clearedNanoseconds)
             }
         } catch { clearingFailure = "\(error)" }
         clearing = nil
@@ -177,21 +177,21 @@ actor RangeCleaner {
         await lock()
         defer { unlock() }
         guard let metadata else { return nil }
-        var wanted: [String: TokenRanges] = kept(in: metadata, extent)
+        var toKeep: [String: TokenRanges] = kept(in: metadata, extent)
         if let keyspaces {
             let isRecorded: Bool = metadata.formats >= .replicationChanges
             for (name, ranges) in kept(in: metadata, .streamed) where !keyspaces.contains(name) {
-                wanted[name] = isRecorded ? ranges : nil
+                toKeep[name] = isRecorded ? ranges : nil
             }
         }
-        if wanted != inForce { cleaned = nil }
-        inForce = wanted
-        await keeper.keepOnly(wanted)
-        return wanted
+        if toKeep != keptRanges { cleaned = nil }
+        keptRanges = toKeep
+        await keeper.keepOnly(toKeep)
+        return toKeep
     }
 
     private func withdraw() async {
-        inForce = nil
+        keptRanges = nil
         cleaned = nil
         withdrawalCount += 1
         await keeper.keepOnly(nil)

@@ -66,7 +66,7 @@ package protocol RangeKeeper: Sendable {
 }
 
 /// The operations that a ring change needs from a node's coordinators and replicas.
-package protocol PlacementKeeper: Sendable {
+package protocol PlacementControl: Sendable {
     /// Waits until the node routes by `epoch` or later, and none of its writes routed by an earlier placement is in
     /// flight. Returns false after `limit`.
     func settle(at epoch: UInt64, within limit: Duration) async -> Bool

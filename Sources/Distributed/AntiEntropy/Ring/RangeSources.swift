@@ -14,27 +14,27 @@ package struct RangeSources: Sendable {
 
     /// - Parameters:
     ///   - held: the ranges that the node already has, by the strategy of the group.
-    ///   - isImpatient: see `ChangePlan.sources`.
+    ///   - allowsRemoteSources: see `ChangePlan.sources`.
     package init(
-        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: TokenRanges], isImpatient: Bool = false
+        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: TokenRanges], allowsRemoteSources: Bool = false
     ) {
-        for group in plan.groups { add(group, plan, receiver, held[group.strategy] ?? TokenRanges.none, isImpatient) }
+        for group in plan.groups { add(group, plan, receiver, held[group.strategy] ?? TokenRanges.none, allowsRemoteSources) }
         missing = Set(missing).sorted()
     }
 
     private mutating func add(
-        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: TokenRanges, _ isImpatient: Bool
+        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: TokenRanges, _ allowsRemoteSources: Bool
     ) {
         var needed: [RingRange] = []
         var free: [RingRange] = []
         var bySources: [[NodeID]: [RingRange]] = [:]
         for move in group.moves where plan.receivers(of: move).contains(receiver) {
-            let wanted: TokenRanges = TokenRanges([move.range]).subtracting(plan.change.handedOver)
-            needed.append(contentsOf: wanted.ranges)
-            let open: [RingRange] = wanted.subtracting(held).ranges
+            let required: TokenRanges = TokenRanges([move.range]).subtracting(plan.change.handedOver)
+            needed.append(contentsOf: required.ranges)
+            let open: [RingRange] = required.subtracting(held).ranges
             if open.isEmpty { continue }
             let found: (sources: [NodeID], missing: [NodeID]) = plan.sources(
-                of: move, in: group, for: receiver, isImpatient: isImpatient)
+                of: move, in: group, for: receiver, allowsRemoteSources: allowsRemoteSources)
             if !found.missing.isEmpty {
                 missing.append(contentsOf: found.missing)
             } else if found.sources.isEmpty {

@@ -13,7 +13,7 @@ package final class RingBarrier: Sendable {
     private let local: NodeID
     private let messenger: any Messenger
     private let isAlive: @Sendable (NodeID) -> Bool
-    private let keeper: any PlacementKeeper
+    private let keeper: any PlacementControl
     /// Called when a peer has an epoch that this node lacks.
     private let behind: @Sendable (UInt64, NodeID) -> Void
 
@@ -23,7 +23,7 @@ package final class RingBarrier: Sendable {
     private static let retryDelay: Duration = .milliseconds(200)
 
     package init(
-        host: Host, local: NodeID, messenger: any Messenger, keeper: any PlacementKeeper,
+        host: Host, local: NodeID, messenger: any Messenger, keeper: any PlacementControl,
         isAlive: @escaping @Sendable (NodeID) -> Bool, behind: @escaping @Sendable (UInt64, NodeID) -> Void
     ) {
         self.host = host

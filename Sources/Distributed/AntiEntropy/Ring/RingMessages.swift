@@ -80,7 +80,7 @@ package enum RingMessages {
         guard count <= maximumReasonByteCount else { throw .invalid(offset: reader.offset, what: "too many words") }
         let reason = String(decoding: try reader.readArray(count), as: UTF8.self)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
-        return RangeFetchStatus(state: state, held: held, words: reason)
+        return RangeFetchStatus(state: state, held: held, waitReason: reason)
     }
 }
 
@@ -88,7 +88,7 @@ package enum RingMessages {
 package struct RangeFetchStatus: Sendable, Hashable {
     package enum State: UInt8, Sendable {
         case running = 1
-        /// The node is blocked for the reason in `words`, and keeps retrying.
+        /// The node is blocked for the reason in `waitReason`, and keeps retrying.
         case waiting = 2
         /// The node has all its data.
         case done = 3
@@ -99,9 +99,9 @@ package struct RangeFetchStatus: Sendable, Hashable {
     package var held: TokenRanges
     package var waitReason: String
 
-    package init(state: State, held: TokenRanges, words: String) {
+    package init(state: State, held: TokenRanges, waitReason: String) {
         self.state = state
         self.held = held
-        self.waitReason = words
+        self.waitReason = waitReason
     }
 }

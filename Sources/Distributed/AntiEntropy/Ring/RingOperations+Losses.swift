@@ -35,13 +35,13 @@ extension RingOperations {
     func clearWay(forLossOf node: NodeID) async throws -> Bool {
         guard let metadata = parts.log.current, metadata.formats >= .replicationChanges else { return false }
         let blocked: [RingChange] = metadata.changes.filter {
-            $0.node != node && !plan($0, in: metadata).obstacles.isEmpty
+            $0.node != node && !plan($0, in: metadata).blockingNodes.isEmpty
         }
         let replications: [RingChange] = blocked.filter { $0.kind == .replication }
         for change in replications { try await abort(change.id) }
         for change in replications { _ = try await end(of: change.id) }
         if !replications.isEmpty { return true }
-        guard blocked.contains(where: { plan($0, in: metadata).obstacles.contains(node) }) else { return false }
+        guard blocked.contains(where: { plan($0, in: metadata).blockingNodes.contains(node) }) else { return false }
         return try await declareLost(node)
     }
 

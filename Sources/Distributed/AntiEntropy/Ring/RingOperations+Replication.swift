@@ -79,7 +79,7 @@ extension RingOperations {
         guard let metadata = parts.log.current else { return }
         guard let running = metadata.replicationChange(of: keyspace) else {
             guard let target = metadata.queuedReplications.first(where: { $0.keyspace == keyspace }),
-                obstacles(to: target, in: metadata) == []
+                blockingNodes(to: target, in: metadata) == []
             else { return }
             try await begin(target, isForced: false)
             return
@@ -88,7 +88,7 @@ extension RingOperations {
         let isOutdated: Bool =
             targetReplication != running.target?.options
             && (targetReplication == metadata.formerReplications[keyspace]
-                || !plan(running, in: metadata).obstacles.isEmpty)
+                || !plan(running, in: metadata).blockingNodes.isEmpty)
         if isOutdated, !running.isAborting {
             try await abort(running.id)
         } else {
@@ -111,10 +111,10 @@ extension RingOperations {
 
     /// Returns the down nodes that block a queued replication. Nil while other changes come first, or if it has no
     /// nodes.
-    private func obstacles(to target: KeyspaceReplication, in metadata: ClusterMetadata) -> [NodeID]? {
+    private func blockingNodes(to target: KeyspaceReplication, in metadata: ClusterMetadata) -> [NodeID]? {
         let change: RingChange = self.change(RingOperations.queuedID, to: target)
         if lacksNodes(change, in: metadata) { return nil }
-        return (try? metadata.beginning(replication: change)).map { plan(change, in: $0).obstacles }
+        return (try? metadata.beginning(replication: change)).map { plan(change, in: $0).blockingNodes }
     }
 
     /// Whether the last node has left the datacenters of a queued replication, so that its ranges would have no
@@ -132,9 +132,9 @@ extension RingOperations {
     /// intervention.
     func replicationsInProgress(in metadata: ClusterMetadata) -> [String] {
         let running: [RingChange] = metadata.changes.filter {
-            $0.target != nil && plan($0, in: metadata).obstacles.isEmpty
+            $0.target != nil && plan($0, in: metadata).blockingNodes.isEmpty
         }
-        let queued: [KeyspaceReplication] = metadata.queuedReplications.filter { obstacles(to: $0, in: metadata) == [] }
+        let queued: [KeyspaceReplication] = metadata.queuedReplications.filter { blockingNodes(to: $0, in: metadata) == [] }
         return (running.compactMap(\.target) + queued).map(\.keyspace)
     }
 
@@ -173,7 +173,7 @@ extension RingOperations {
                 ? RingFailure.noNodes.description
                 : "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
             let message: String =
-                obstacles(to: target, in: metadata).map {
+                blockingNodes(to: target, in: metadata).map {
                     $0.isEmpty ? beginning ?? earlier ?? "" : change.advice(waitingFor: $0)
                 }
                 ?? otherWait
@@ -196,8 +196,8 @@ extension RingOperations {
 
     private func words(for change: RingChange, in metadata: ClusterMetadata) -> String {
         if let message = progress[change.id]?.waitReason, !message.isEmpty { return message }
-        let obstacles: [NodeID] = plan(change, in: metadata).obstacles
-        if !obstacles.isEmpty { return change.advice(waitingFor: obstacles) }
+        let blockingNodes: [NodeID] = plan(change, in: metadata).blockingNodes
+        if !blockingNodes.isEmpty { return change.advice(waitingFor: blockingNodes) }
         guard !isAlive(change.driver), change.kind != .replication else { return "" }
         return
             "Its coordinator \(change.driver) is down. Start it, or run 'nodetool bootstrap resume' to coordinate it from this node"

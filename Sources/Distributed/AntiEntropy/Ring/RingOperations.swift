@@ -18,7 +18,7 @@ package actor RingOperations {
         package var log: MetadataLog
         package var messenger: any Messenger
         package var liveness: Liveness
-        package var keeper: any PlacementKeeper
+        package var keeper: any PlacementControl
         package var receiver: any RangeReceiver
         package var ranges: any RangeKeeper
         /// Transfers the hints and batchlog entries of this leaving node to peers. Returns what it is still waiting
@@ -39,7 +39,7 @@ package actor RingOperations {
 
         package init(
             host: Host, local: NodeID, log: MetadataLog, messenger: any Messenger, liveness: Liveness,
-            keeper: any PlacementKeeper, receiver: any RangeReceiver, ranges: any RangeKeeper,
+            keeper: any PlacementControl, receiver: any RangeReceiver, ranges: any RangeKeeper,
             takeLeave: @escaping @Sendable () async -> String?, stay: @escaping @Sendable () async -> Void,
             forget: @escaping @Sendable (NodeID) async -> Void
         ) {
@@ -159,7 +159,7 @@ package actor RingOperations {
             discard: { ranges, id in
                 try await cleaner.discard(ranges)
                 // A write that was just discarded here may still be on its way to the sources.
-                try await arrivals.outlastWrites(during: id, isAlive: isAlive)
+                try await arrivals.waitForInFlightWrites(during: id, isAlive: isAlive)
             },
             recordCleared: { id in
                 _ = try await log.change(timeout: settings.changeTimeout) { $0.clearing(local, for: id) }
@@ -180,7 +180,7 @@ package actor RingOperations {
                 throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
             if let reason = log.current.flatMap(confidence.wait(in:)) {
-                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, words: reason))
+                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, waitReason: reason))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")

@@ -17,15 +17,15 @@ final class PullControl: Sendable {
     let id: UUID
     let title: String
     /// The tokens that it fetches, by table.
-    let wanted: [UUID: TokenRanges]
+    let requested: [UUID: TokenRanges]
     private let startedMicroseconds: Int64
     private let cancelled = Atomic<Bool>(false)
     private let peers = Mutex<[NodeID: StreamProgress]>([:])
     private let fetched = Mutex<[FetchedUnit]>([])
 
-    init(id: UUID, title: String, wanted: [UUID: TokenRanges], startedMicroseconds: Int64) {
+    init(id: UUID, title: String, requested: [UUID: TokenRanges], startedMicroseconds: Int64) {
         self.startedMicroseconds = startedMicroseconds
-        self.wanted = wanted
+        self.requested = requested
         self.id = id
         self.title = title
     }

@@ -134,28 +134,28 @@ package final class StreamReceiver: Sendable {
         willTakeIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        var past = StreamSourceState()
+        var sourceState = StreamSourceState()
         watermarks?.holds.begin(table)
         defer { watermarks?.holds.end(table) }
         try await run(id, title, [table: ranges]) { control in
             control.note(source) { $0.tableTotal += 1 }
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-            past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
+            sourceState = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
                 try await fetch(
                     unit, control, host.loops[0], ifIncomplete: willTakeIncomplete.map { .accept($0) } ?? .skip)
             }.value()
-            try await adopt(past.truncation, of: table)
+            try await adopt(sourceState.truncation, of: table)
             // Otherwise the caller would go on to its next source after a cleanup.
             if control.isCancelled { throw StreamFailure.cancelled }
         }
-        return SalvagedRanges(lacking: past.lacking, watermarks: past.watermarks)
+        return SalvagedRanges(lacking: sourceState.lacking, watermarks: sourceState.watermarks)
     }
 
     /// Runs a pull so that operators can see and cancel it.
     private func run(
-        _ id: UUID, _ title: String, _ wanted: [UUID: TokenRanges], _ body: (PullControl) async throws -> Void
+        _ id: UUID, _ title: String, _ requested: [UUID: TokenRanges], _ body: (PullControl) async throws -> Void
     ) async throws {
-        let control = PullControl(id: id, title: title, wanted: wanted, startedMicroseconds: host.time.wallMicroseconds)
+        let control = PullControl(id: id, title: title, requested: requested, startedMicroseconds: host.time.wallMicroseconds)
         let isNew: Bool = state.withLock { state in
             guard !state.running.contains(where: { $0.id == id }) else { return false }
             state.running.append(control)
@@ -194,7 +194,7 @@ package final class StreamReceiver: Sendable {
     /// tokens, so their rows must not arrive after a cleanup.
     package func cancelPulls(of tables: [UUID], outside kept: TokenRanges) {
         for control in state.withLock({ $0.running }) {
-            let runs: [ClosedRange<Token>] = tables.flatMap { control.wanted[$0]?.runs ?? [] }
+            let runs: [ClosedRange<Token>] = tables.flatMap { control.requested[$0]?.runs ?? [] }
             if !runs.allSatisfy({ kept.contains($0) }) { control.cancel() }
         }
     }
@@ -249,14 +249,14 @@ package final class StreamReceiver: Sendable {
         for table in tables {
             watermarks?.holds.begin(table)
             defer { watermarks?.holds.end(table) }
-            var pasts: [StreamSourceState] = []
+            var sourceStates: [StreamSourceState] = []
             for source in part.sources {
                 let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                pasts.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
+                sourceStates.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
             }
-            watermarks?.inherit(table, ranges, from: pasts.map(\.watermarks))
+            watermarks?.inherit(table, ranges, from: sourceStates.map(\.watermarks))
             // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
-            try await adopt(pasts.map(\.truncation).max() ?? 0, of: table)
+            try await adopt(sourceStates.map(\.truncation).max() ?? 0, of: table)
         }
         // The sources may have purged by these watermarks. A replica that heals from this one needs them as its proof.
         guard let watermarks else { return }
@@ -265,10 +265,10 @@ package final class StreamReceiver: Sendable {
 
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
     private func fetch(
-        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, ifIncomplete: TablePull.IncompleteSource
+        _ requested: FetchedUnit, _ control: PullControl, _ loop: any Loop, ifIncomplete: TablePull.IncompleteSource
     ) async throws -> StreamSourceState {
-        var unit: FetchedUnit = wanted
-        if let known = state.withLock({ $0.fetched(wanted, for: control.id) }) {
+        var unit: FetchedUnit = requested
+        if let known = state.withLock({ $0.fetched(requested, for: control.id) }) {
             unit.sourceState = known.sourceState
         } else {
             let peer = StreamPeer(
@@ -313,14 +313,14 @@ package final class StreamReceiver: Sendable {
 /// Hands out each part index once.
 private final class PartQueue: Sendable {
     private let count: Int
-    private let taken = Atomic<Int>(0)
+    private let nextIndex = Atomic<Int>(0)
 
     init(count: Int) {
         self.count = count
     }
 
     func next() -> Int? {
-        let index: Int = taken.wrappingAdd(1, ordering: .relaxed).oldValue
+        let index: Int = nextIndex.wrappingAdd(1, ordering: .relaxed).oldValue
         return index < count ? index : nil
     }
 }

@@ -26,7 +26,7 @@ final class StreamSession: @unchecked Sendable {
     private static let laneCountLimit = 4_096
 
     init(
-        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ past: StreamSourceState,
+        _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ sourceState: StreamSourceState,
         now: UInt64
     ) {
         self.request = request
@@ -44,7 +44,7 @@ final class StreamSession: @unchecked Sendable {
         self.openResponse =
             StreamMessages.Opened(
                 restByteCount: rest.byteCount, restPartitionCount: rest.partitionCount, files: files,
-                truncation: past.truncation, watermarks: past.watermarks, lacking: capture.incompleteRanges
+                truncation: sourceState.truncation, watermarks: sourceState.watermarks, lacking: capture.incompleteRanges
             ).encoded()
         self.progress = StreamProgress(id: request.pull, title: request.title, peer: peer, isIncoming: false)
         progress.fileTotal = files.count
@@ -173,9 +173,9 @@ final class FileChecksum: @unchecked Sendable {
         self.table = table
     }
 
-    func note(_ bytes: [UInt8], at place: Int) {
-        guard place >= offset else { return }
-        if early.count < FileChecksum.earlyCountLimit { early[place] = bytes }
+    func note(_ bytes: [UInt8], at pieceOffset: Int) {
+        guard pieceOffset >= offset else { return }
+        if early.count < FileChecksum.earlyCountLimit { early[pieceOffset] = bytes }
         while let next = early.removeValue(forKey: offset) {
             sum = Checksum.crc32c(next.span.bytes, seed: sum)
             offset += next.count
@@ -188,13 +188,13 @@ final class FileChecksum: @unchecked Sendable {
         defer { gate.leave() }
         early = [:]
         while offset < table.byteCount {
-            let place: Int = offset
+            let pieceOffset: Int = offset
             let bytes: [UInt8] = try await table.readBytes(
-                min(FileChecksum.pieceByteCount, table.byteCount - place), at: place)
+                min(FileChecksum.pieceByteCount, table.byteCount - pieceOffset), at: pieceOffset)
             guard !bytes.isEmpty else {
                 throw Refusal(code: StreamRefusal.failed, reason: "\(table.path) is shorter than it was")
             }
-            guard place == offset else { continue }
+            guard pieceOffset == offset else { continue }
             sum = Checksum.crc32c(bytes.span.bytes, seed: sum)
             offset += bytes.count
         }

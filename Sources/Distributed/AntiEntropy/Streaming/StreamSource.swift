@@ -144,7 +144,7 @@ package final class StreamSource: @unchecked Sendable {
         // Record the peer before capturing the SSTables, so that a truncation that finishes in the meantime notifies
         // it.
         noteFetcher(message.sender, of: request.table)
-        let past = StreamSourceState(
+        let sourceState = StreamSourceState(
             truncation: truncations?.finished(request.table) ?? 0,
             watermarks: watermarks?.watermarks(request.table, request.ranges) ?? TokenTimeMap())
         let capture: StreamCapture? = try await engine.capture(
@@ -161,7 +161,7 @@ package final class StreamSource: @unchecked Sendable {
                 reason: "it has lost data in the requested ranges and has not recovered it yet; see nodetool status")
         }
         noteFetcher(message.sender, of: request.table)
-        let session = StreamSession(request, of: message.sender, capture, past, now: host.time.monotonicNanoseconds)
+        let session = StreamSession(request, of: message.sender, capture, sourceState, now: host.time.monotonicNanoseconds)
         session.progress.table = await name(of: request.table)
         sessions[request.session] = session
         startSweeping()
@@ -219,10 +219,10 @@ package final class StreamSource: @unchecked Sendable {
     private func piece(_ message: IncomingMessage) async throws -> [UInt8] {
         let request = try StreamMessages.FilePiece(message.body)
         let session: StreamSession = try session(request.session, of: message.sender)
-        let isFar: Bool = isRemote(session.peer)
-        let limit: Int = (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount)
+        let isInterDatacenter: Bool = isRemote(session.peer)
+        let limit: Int = (isInterDatacenter ? remoteThrottle : localThrottle).limit(settings.chunkByteCount)
         let bytes: [UInt8] = try await session.piece(request, byteCountLimit: limit)
-        try await throttle(bytes.count, isFar: isFar)
+        try await throttle(bytes.count, isInterDatacenter: isInterDatacenter)
         return bytes
     }
 
@@ -230,13 +230,13 @@ package final class StreamSource: @unchecked Sendable {
     private func rows(_ message: IncomingMessage) async throws -> [UInt8] {
         let request = try StreamMessages.Rows(message.body)
         let session: StreamSession = try session(request.session, of: message.sender)
-        let isFar: Bool = isRemote(session.peer)
+        let isInterDatacenter: Bool = isRemote(session.peer)
         let lane: StreamLane = try session.lane(request)
         let before: Int = lane.rowCount
         let chunk: [UInt8]
         do {
             chunk = try await lane.chunk(
-                request, byteCount: (isFar ? remoteThrottle : localThrottle).limit(settings.chunkByteCount))
+                request, byteCount: (isInterDatacenter ? remoteThrottle : localThrottle).limit(settings.chunkByteCount))
         } catch let error as StorageError {
             // The position of the lane's cursors is now undefined.
             session.forget(request.lane)
@@ -248,7 +248,7 @@ package final class StreamSource: @unchecked Sendable {
             throw Refusal(code: StreamRefusal.malformed, reason: "an offset past the end of a chunk")
         }
         let count: Int = min(chunk.count - offset, StreamMessages.responseByteCountLimit)
-        try await throttle(count, isFar: isFar)
+        try await throttle(count, isInterDatacenter: isInterDatacenter)
         session.progress.byteCount += count
         var writer = ByteWriter(capacity: 4 + count)
         writer.write(UInt32(truncatingIfNeeded: chunk.count))
@@ -256,8 +256,8 @@ package final class StreamSource: @unchecked Sendable {
         return writer.array()
     }
 
-    private func throttle(_ byteCount: Int, isFar: Bool) async throws {
-        guard let wait = (isFar ? remoteThrottle : localThrottle).reserve(byteCount) else {
+    private func throttle(_ byteCount: Int, isInterDatacenter: Bool) async throws {
+        guard let wait = (isInterDatacenter ? remoteThrottle : localThrottle).reserve(byteCount) else {
             throw Refusal(code: StreamRefusal.busy, reason: "the stream throughput limit is reached")
         }
         if wait > .zero { try await host.time.sleep(for: wait) }

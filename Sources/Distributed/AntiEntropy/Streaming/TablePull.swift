@@ -53,19 +53,19 @@ struct TablePull: Sendable {
         while true {
             guard let ingest = try await begin() else { return nil }
             do {
-                guard let past = try await fill(ingest) else {
+                guard let sourceState = try await fill(ingest) else {
                     await ingest.abort()
                     return nil
                 }
-                if !past.lacking.isEmpty {
-                    guard case .accept(let willTake) = ifIncomplete else {
+                if !sourceState.lacking.isEmpty {
+                    guard case .accept(let willAccept) = ifIncomplete else {
                         await ingest.abort()
-                        return past
+                        return sourceState
                     }
-                    try await willTake()
+                    try await willAccept()
                 }
                 switch try await ingest.commit() {
-                case .live: return past
+                case .live: return sourceState
                 case .dropped, .truncated: continue
                 }
             } catch {
@@ -102,7 +102,7 @@ struct TablePull: Sendable {
 
     /// Streams all data into `ingest`. Returns nil if the table was dropped on both nodes.
     private func fill(_ ingest: TableIngest) async throws -> StreamSourceState? {
-        var past: StreamSourceState?
+        var sourceState: StreamSourceState?
         let lanes: [LanePull] = engine.shards.indices.compactMap { shard in
             let slice: TokenRanges = ranges.clamped(to: engine.slices.tokens(of: shard))
             return slice.isEmpty ? nil : LanePull(shard: shard, ranges: slice, peer: peer)
@@ -111,32 +111,32 @@ struct TablePull: Sendable {
         var idleCount = 0
         while true {
             var missing: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
-            if missing.isEmpty { return past ?? StreamSourceState() }
+            if missing.isEmpty { return sourceState ?? StreamSourceState() }
             var session: UUID = newID()
             do {
                 idleCount += 1
-                guard let opened = try await open(&session, isFirst: past == nil) else { return nil }
+                guard let opened = try await open(&session, isFirst: sourceState == nil) else { return nil }
                 if case .skip = ifIncomplete, !opened.lacking.isEmpty {
                     await close(session)
                     return StreamSourceState(opened)
                 }
                 let offered: Set<UUID> = Set(opened.files.map(\.fingerprint))
-                if let known = past, !finished.isSubset(of: offered) || known.truncation != opened.truncation {
+                if let known = sourceState, !finished.isSubset(of: offered) || known.truncation != opened.truncation {
                     finished.formIntersection(offered)
                     try await ingest.discardAll(except: finished)
                     for lane in lanes { lane.rewind() }
-                    (past, missing) = (nil, ranges)
+                    (sourceState, missing) = (nil, ranges)
                 }
-                if past == nil {
-                    past = StreamSourceState(opened)
+                if sourceState == nil {
+                    sourceState = StreamSourceState(opened)
                 } else {
-                    past?.add(StreamSourceState(opened), missing)
+                    sourceState?.add(StreamSourceState(opened), missing)
                 }
                 try await fetchDeletions(opened, session, into: ingest)
                 try await fetchFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
                 try await fetchRows(lanes, session, opened, into: ingest)
                 await close(session)
-                return past
+                return sourceState
             } catch StreamRequestError.gone {
                 await close(session)
                 for lane in lanes { try await ingest.endRows(on: lane.shard) }
@@ -236,14 +236,14 @@ struct TablePull: Sendable {
 
     private func fetchFiles(
         _ opened: StreamMessages.Opened, _ session: UUID, _ missing: TokenRanges, into ingest: TableIngest,
-        _ finished: inout Set<UUID>, tookOne: () -> Void
+        _ finished: inout Set<UUID>, onFileFetched: () -> Void
     ) async throws {
         for offer in opened.files where !finished.contains(offer.fingerprint) {
             guard ranges.contains(offer.tokens) else { throw peer.corrupt("a file of tokens that were not asked for") }
             guard missing.intersects(offer.tokens) else { continue }
             try await FilePull(peer: peer, session: session, offer: offer, loop: loop).run(into: ingest)
             finished.insert(offer.fingerprint)
-            tookOne()
+            onFileFetched()
             peer.control.note(peer.node) {
                 $0.fileCount += 1
                 $0.rowCount &+= offer.rowCount
@@ -257,13 +257,13 @@ struct TablePull: Sendable {
         let laneCount: Int = max(1, lanes.count { !$0.isDone })
         // A lane with far more partitions than expected starts another SSTable, with its own Bloom filter.
         let expected: Int = opened.restPartitionCount / laneCount + opened.restPartitionCount / 8 + 64
-        let works: [LoopWork<Void, any Error>] = lanes.map { lane in
+        let tasks: [LoopWork<Void, any Error>] = lanes.map { lane in
             LoopWork("fetch the rows of a shard", on: engine.shards[lane.shard].loop, of: peer.host) {
                 try await lane.run(session, into: ingest, expectedPartitionCount: expected)
             }
         }
         var failure: (any Error)?
-        for work in works {
+        for work in tasks {
             do {
                 try await work.value()
             } catch {

@@ -76,7 +76,7 @@ package struct FeedReader {
             if stopsWaiting() { deadline = now }
             let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
             // Nodes that have yet to truncate still add old hints to the feed, and these belong before the truncation.
-            if status.truncation > seen.truncation, try await !outlastTruncation(&status) { return page }
+            if status.truncation > seen.truncation, try await !waitForTruncation(&status) { return page }
             let history: ChangeRecord.History = ChangeRecord.History(
                 truncation: status.truncation, eventCount: eventCount)
             if max(status.newest, status.horizon) >= next || seen.merged(with: history) != seen || now >= deadline {
@@ -143,7 +143,7 @@ package struct FeedReader {
     }
 
     /// Waits for a status from after the end of its truncation. Returns false if that takes too long.
-    private mutating func outlastTruncation(_ status: inout FeedStatus) async throws -> Bool {
+    private mutating func waitForTruncation(_ status: inout FeedStatus) async throws -> Bool {
         let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
         repeat {
             let earlier: FeedStatus = status

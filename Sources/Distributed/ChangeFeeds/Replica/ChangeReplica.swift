@@ -83,14 +83,14 @@ struct ChangeReplica: Sendable {
         let slices: ShardSlices = node.replica.slices
         let shards: [Int] = node.shards.indices.filter { request.tokens.intersects(slices.tokens(of: $0)) }
         let limit: Int = min(request.limit, max(ChangeReplica.smallestShare, request.limit / max(1, shards.count)))
-        let works: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
+        let tasks: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
             let shard: ShardCoordination = node.shards[index]
             return LoopWork("read changes", on: shard.replica.store.loop, of: node.parts.host) {
                 try await ChangeReplica.read(request, limit: limit, on: shard)
             }
         }
         var answer: ChangeReadResponse = ChangeReadResponse(through: request.through)
-        for work in works {
+        for work in tasks {
             let part: ChangeReadResponse = try await work.value()
             answer.through = min(answer.through, part.through)
             answer.schemaEpoch = max(answer.schemaEpoch, part.schemaEpoch)

@@ -41,12 +41,12 @@ package final class BatchCoordinator: @unchecked Sendable {
             return
         }
         try check(batch, level)
-        let (id, keepers): (UUID, [NodeID]) = try await writeToBatchlog(
+        let (id, endpoints): (UUID, [NodeID]) = try await writeToBatchlog(
             batch, level, ticket, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
-        removeFromBatchlog(id, keepers, trace)
+        removeFromBatchlog(id, endpoints, trace)
     }
 
     /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still
@@ -55,7 +55,7 @@ package final class BatchCoordinator: @unchecked Sendable {
     private func writeToBatchlog(
         _ batch: [PartitionWrite], _ level: Consistency, _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
-    ) async throws(CoordinationFailure) -> (id: UUID, keepers: [NodeID]) {
+    ) async throws(CoordinationFailure) -> (id: UUID, endpoints: [NodeID]) {
         let start: UInt64 = host.time.monotonicNanoseconds
         var lost: Set<NodeID> = []
         for attempt in 0..<BatchCoordinator.attemptLimit {
@@ -65,8 +65,8 @@ package final class BatchCoordinator: @unchecked Sendable {
                 id: identifier(), mutations: batch.map(\.mutation),
                 schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil, truncation: log.truncations?.newest)
             do throws(CoordinationFailure) {
-                if let keepers = try await store(stored, level, &lost, timeoutMilliseconds - spent, trace) {
-                    return (stored.id, keepers)
+                if let endpoints = try await store(stored, level, &lost, timeoutMilliseconds - spent, trace) {
+                    return (stored.id, endpoints)
                 }
             } catch {
                 // UNAVAILABLE would be wrong here: an earlier attempt may still be applied.
@@ -131,39 +131,39 @@ package final class BatchCoordinator: @unchecked Sendable {
         _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
-        let gather = BatchlogResponseCollector()
-        var keepers: [NodeID] = []
-        for node in try candidates(level) where keepers.count < BatchlogEndpoints.count && !lost.contains(node) {
-            if begin(batch, at: node, gather, timeoutMilliseconds, trace) { keepers.append(node) }
+        let collector = BatchlogResponseCollector()
+        var endpoints: [NodeID] = []
+        for node in try candidates(level) where endpoints.count < BatchlogEndpoints.count && !lost.contains(node) {
+            if begin(batch, at: node, collector, timeoutMilliseconds, trace) { endpoints.append(node) }
         }
-        guard !keepers.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
-        gather.expectedCount = keepers.count
+        guard !endpoints.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
+        collector.expectedCount = endpoints.count
         // A write to the local disk has no other deadline.
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
-            gather.deadlinePassed()
+            collector.deadlinePassed()
         }
         defer { timer.cancel() }
-        let kept: Consistency = keepers.count == 1 ? .one : .two
-        switch await gather.wait() {
-        case .stored: return keepers
+        let kept: Consistency = endpoints.count == 1 ? .one : .two
+        switch await collector.wait() {
+        case .stored: return endpoints
         case .truncated(let stamp):
             log.truncations?.observe(stamp)
-            removeFromBatchlog(batch.id, keepers, trace)
+            removeFromBatchlog(batch.id, endpoints, trace)
             return nil
         case .lost(let node):
             lost.insert(node)
-            removeFromBatchlog(batch.id, keepers, trace)
+            removeFromBatchlog(batch.id, endpoints, trace)
             return nil
         case .timedOut:
-            throw .writeTimedOut(.batchLog, kept, received: gather.storedCount, required: keepers.count)
+            throw .writeTimedOut(.batchLog, kept, received: collector.storedCount, required: endpoints.count)
         case .failed:
             throw .writeFailed(
-                .batchLog, kept, received: gather.storedCount, required: keepers.count, failures: gather.failures)
+                .batchLog, kept, received: collector.storedCount, required: endpoints.count, failures: collector.failures)
         }
     }
 
     private func begin(
-        _ batch: StoredBatch, at node: NodeID, _ gather: BatchlogResponseCollector, _ milliseconds: UInt32,
+        _ batch: StoredBatch, at node: NodeID, _ collector: BatchlogResponseCollector, _ milliseconds: UInt32,
         _ trace: RequestTrace?
     ) -> Bool {
         if node == view.local {
@@ -172,16 +172,16 @@ package final class BatchCoordinator: @unchecked Sendable {
                 do {
                     try await log.store(batch)
                     trace?.add("Storing the batch in the batchlog")
-                    gather.recordStored()
+                    collector.recordStored()
                 } catch ReplicaError.truncated(let stamp) {
-                    gather.finish(.truncated(stamp))
-                } catch { gather.fail(node, .unknown) }
+                    collector.finish(.truncated(stamp))
+                } catch { collector.fail(node, .unknown) }
             }
             return true
         }
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .batchStore, for: gather, tag: 0, timeoutMilliseconds: milliseconds, trace: trace)
+            .batchStore, for: collector, tag: 0, timeoutMilliseconds: milliseconds, trace: trace)
         guard outcome == .ready else { return false }
         BatchMessage.write(batch, to: &link.output)
         link.end()
@@ -189,9 +189,9 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     /// Removes the batch from the batchlog without waiting. An endpoint that misses the request replays the batch.
-    private func removeFromBatchlog(_ batch: UUID, _ keepers: [NodeID], _ trace: RequestTrace?) {
+    private func removeFromBatchlog(_ batch: UUID, _ endpoints: [NodeID], _ trace: RequestTrace?) {
         let log: BatchLog = self.log
-        for node in keepers {
+        for node in endpoints {
             if node == view.local {
                 host.background.run("forget a batch", on: loop) { await log.remove(batch) }
                 continue

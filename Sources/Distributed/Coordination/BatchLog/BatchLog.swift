@@ -40,7 +40,7 @@ package final class BatchLog: Sendable {
 
     private struct Shared: Sendable {
         /// When each batch was stored, by this node's clock, in microseconds.
-        var storedAt: [UUID: Int64] = [:]
+        var storedAtMicroseconds: [UUID: Int64] = [:]
         var counters = Counters()
         var isReplaying = false
         var hasUnreadShards: Bool = true
@@ -115,7 +115,7 @@ package final class BatchLog: Sendable {
 
     var truncations: TruncationTimes? { node.truncations }
 
-    package var batchCount: Int { shared.withLock { $0.storedAt.count } }
+    package var batchCount: Int { shared.withLock { $0.storedAtMicroseconds.count } }
 
     /// Whether `batchCount` may omit batches stored before the last restart.
     package var hasUnreadShards: Bool { shared.withLock { $0.hasUnreadShards } }
@@ -136,26 +136,26 @@ package final class BatchLog: Sendable {
             }
             guard known.incarnation <= epoch else { throw ReplicaError.staleSchema }
             // If a TRUNCATE has overtaken the batch, storing it now would make it appear newer than the TRUNCATE.
-            if let heard = batch.truncation, let stamp = node.truncations?.announced(id), stamp > heard {
+            if let knownStamp = batch.truncation, let stamp = node.truncations?.announced(id), stamp > knownStamp {
                 throw ReplicaError.truncated(stamp)
             }
         }
         try await node.apply(table.storing(batch, at: now), WriteTicket(.batchLog))
         shared.withLock { shared in
-            shared.storedAt[batch.id] = now
+            shared.storedAtMicroseconds[batch.id] = now
             shared.counters.stored += 1
         }
     }
 
     /// Removes a completed batch. If the removal fails, the batch is replayed, which is harmless.
     func remove(_ batch: UUID) async {
-        let storedAt: Int64 = shared.withLock { $0.storedAt.removeValue(forKey: batch) } ?? .min
+        let storedAtMicroseconds: Int64 = shared.withLock { $0.storedAtMicroseconds.removeValue(forKey: batch) } ?? .min
         let removal: [UInt8] = table.removing(
-            batch, at: max(clock.next(), storedAt == .min ? .min : storedAt &+ 1), nowSeconds: host.time.wallSeconds)
+            batch, at: max(clock.next(), storedAtMicroseconds == .min ? .min : storedAtMicroseconds &+ 1), nowSeconds: host.time.wallSeconds)
         do {
             try await node.apply(removal, WriteTicket(.batchLog))
         } catch {
-            if storedAt != .min { shared.withLock { $0.storedAt[batch] = storedAt } }
+            if storedAtMicroseconds != .min { shared.withLock { $0.storedAtMicroseconds[batch] = storedAtMicroseconds } }
         }
     }
 
@@ -170,7 +170,7 @@ package final class BatchLog: Sendable {
             do {
                 let found: [(UUID, Int64)] = try await node.run(on: shard) { [self] in try await stored(on: $0) }
                 shared.withLock { shared in
-                    for (batch, time) in found where shared.storedAt[batch] == nil { shared.storedAt[batch] = time }
+                    for (batch, time) in found where shared.storedAtMicroseconds[batch] == nil { shared.storedAtMicroseconds[batch] = time }
                 }
             } catch {
                 unread.append(shard)
@@ -183,14 +183,14 @@ package final class BatchLog: Sendable {
     private func stored(on shard: ReplicaShard) async throws -> [(UUID, Int64)] {
         var found: [(UUID, Int64)] = []
         try await read(ReadCommand(partitions: .all), on: shard) { batch, row in
-            var storedAt: Int64 = 0
+            var storedAtMicroseconds: Int64 = 0
             do throws(DecodingError) {
-                storedAt = try RowReader(unsafe RawSpan(_unsafeBytes: row)).baseTimestamp
+                storedAtMicroseconds = try RowReader(unsafe RawSpan(_unsafeBytes: row)).baseTimestamp
             } catch {
                 // Replay counts unreadable batches.
             }
-            clock.observe(storedAt)
-            found.append((batch, storedAt))
+            clock.observe(storedAtMicroseconds)
+            found.append((batch, storedAtMicroseconds))
         }
         return found
     }
@@ -220,14 +220,14 @@ package final class BatchLog: Sendable {
         defer { shared.withLock { $0.isReplaying = false } }
         let limit: Int64 = clock.date &- 2 &* options.writeTimeout.microseconds
         let stale: [(UUID, Int64)] = shared.withLock { shared in
-            shared.storedAt.filter { $0.value <= limit }.sorted {
+            shared.storedAtMicroseconds.filter { $0.value <= limit }.sorted {
                 ($0.value, $0.key.high, $0.key.low) < ($1.value, $1.key.high, $1.key.low)
             }.map { ($0.key, $0.value) }
         }
         for (batch, _) in stale where !Task.isCancelled {
             do throws(CancellationError) {
                 guard try await replay(batch) else {
-                    shared.withLock { if $0.storedAt[batch] != nil { $0.counters.failedReplays += 1 } }
+                    shared.withLock { if $0.storedAtMicroseconds[batch] != nil { $0.counters.failedReplays += 1 } }
                     continue
                 }
             } catch { return }
@@ -239,11 +239,11 @@ package final class BatchLog: Sendable {
     private func replay(_ batch: UUID) async throws(CancellationError) -> Bool {
         let key: [UInt8] = BatchTable.key(batch)
         let token: Token = BatchTable.token(batch)
-        let kept: (mutations: [[UInt8]], storedAt: Int64)
+        let kept: (mutations: [[UInt8]], storedAtMicroseconds: Int64)
         do {
-            let found: [(mutations: [[UInt8]], storedAt: Int64)] =
+            let found: [(mutations: [[UInt8]], storedAtMicroseconds: Int64)] =
                 try await node.run(on: node.slices.shard(of: token)) { [self] shard in
-                    var found: [(mutations: [[UInt8]], storedAt: Int64)] = []
+                    var found: [(mutations: [[UInt8]], storedAtMicroseconds: Int64)] = []
                     try await read(ReadCommand(partitions: .one(token: token, key: key)), on: shard) { _, row in
                         do throws(DecodingError) {
                             if let batch = try table.read(row) { found.append(batch) }
@@ -256,25 +256,25 @@ package final class BatchLog: Sendable {
             guard let first = found.first else {
                 // The batch may be in a newer format. A release that can read it will find it at startup.
                 shared.withLock { shared in
-                    if shared.storedAt.removeValue(forKey: batch) != nil { shared.counters.unreadable += 1 }
+                    if shared.storedAtMicroseconds.removeValue(forKey: batch) != nil { shared.counters.unreadable += 1 }
                 }
                 return false
             }
             kept = first
         } catch { return false }
-        try await pace(kept.mutations.reduce(0) { $0 + $1.count })
+        try await waitForThrottle(kept.mutations.reduce(0) { $0 + $1.count })
         // Create the ticket before filtering the mutations, so that replicas reject them after any later truncation.
         // Hints inherit the age of the batch.
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
-            truncation: truncation(before: kept.storedAt, of: kept.mutations), madeAt: kept.storedAt)
-        guard let prepared = await preparedForFeeds(replayableWrites(kept.mutations, storedAt: kept.storedAt)) else {
+            truncation: truncation(before: kept.storedAtMicroseconds, of: kept.mutations), madeAt: kept.storedAtMicroseconds)
+        guard let prepared = await preparedForFeeds(replayableWrites(kept.mutations, storedAtMicroseconds: kept.storedAtMicroseconds)) else {
             return false
         }
         // Filter again, because reading images can take a long time.
         let failures: [CoordinationFailure?] = await self.writes.write(
-            replayableWrites(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
+            replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: kept.storedAtMicroseconds), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         if isDone { shared.withLock { $0.counters.replayed += 1 } }
@@ -299,32 +299,32 @@ package final class BatchLog: Sendable {
 
     /// Returns the stamp up to which truncations preceded a batch. The newest stamp known to this node may be later
     /// than the batch, and that truncation may have finished on the replicas before it starts here.
-    private func truncation(before storedAt: Int64, of mutations: [[UInt8]]) -> Int64 {
-        var known: Int64 = min(truncations?.newest ?? 0, storedAt)
+    private func truncation(before storedAtMicroseconds: Int64, of mutations: [[UInt8]]) -> Int64 {
+        var known: Int64 = min(truncations?.newest ?? 0, storedAtMicroseconds)
         for mutation in mutations {
             // A stamp from a clock that was ahead can be greater than the time of a later batch.
             guard let id = UUID(mutation.span.bytes), let stamp = truncations?.begun(id) else { continue }
-            if storedAt > truncatedAt(id) ?? .min { known = max(known, stamp) }
+            if storedAtMicroseconds > truncatedAt(id) ?? .min { known = max(known, stamp) }
         }
         return known
     }
 
     /// Returns the mutations that still need replay: their table exists, it was not truncated after the batch was
     /// stored, and tombstones that shadow them cannot have been purged yet.
-    private func replayableWrites(_ mutations: [[UInt8]], storedAt: Int64) -> [PartitionWrite] {
-        let age: Int64 = max(0, clock.date &- storedAt) / 1_000_000
-        let wanted: [PartitionWrite] = mutations.compactMap { mutation in
+    private func replayableWrites(_ mutations: [[UInt8]], storedAtMicroseconds: Int64) -> [PartitionWrite] {
+        let age: Int64 = max(0, clock.date &- storedAtMicroseconds) / 1_000_000
+        let replayable: [PartitionWrite] = mutations.compactMap { mutation in
             guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),
-                storedAt > truncatedAt(id) ?? .min, storedAt >= table.graceFloor
+                storedAtMicroseconds > truncatedAt(id) ?? .min, storedAtMicroseconds >= table.graceFloor
             else { return nil }
             return PartitionWrite(mutation: mutation, replication: table)
         }
-        shared.withLock { $0.counters.obsoleteMutations += mutations.count - wanted.count }
-        return wanted
+        shared.withLock { $0.counters.obsoleteMutations += mutations.count - replayable.count }
+        return replayable
     }
 
     /// Sleeps long enough to stay within the replay throttle.
-    private func pace(_ byteCount: Int) async throws(CancellationError) {
+    private func waitForThrottle(_ byteCount: Int) async throws(CancellationError) {
         let (throttle, share): (Int, Int) = shared.withLock { ($0.throttleBytesPerSecond, $0.otherNodeCount + 1) }
         guard throttle > 0, byteCount > 0 else { return }
         let seconds: Double = Double(byteCount) * Double(share) / Double(throttle)

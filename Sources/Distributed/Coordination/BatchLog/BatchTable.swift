@@ -97,10 +97,10 @@ package struct BatchTable: Sendable {
     }
 
     /// Decodes the mutations and storage time of a row. Returns nil if its format version is unsupported.
-    func read(_ row: UnsafeRawBufferPointer) throws(DecodingError) -> (mutations: [[UInt8]], storedAt: Int64)? {
+    func read(_ row: UnsafeRawBufferPointer) throws(DecodingError) -> (mutations: [[UInt8]], storedAtMicroseconds: Int64)? {
         let body = unsafe RawSpan(_unsafeBytes: row)
         var reader = try RowReader(body)
-        let storedAt: Int64 = reader.baseTimestamp
+        let storedAtMicroseconds: Int64 = reader.baseTimestamp
         var found: [[UInt8]] = []
         var isKnown = false
         while let cell = try reader.next() {
@@ -113,6 +113,6 @@ package struct BatchTable: Sendable {
                 found.append([UInt8](copying: value))
             }
         }
-        return isKnown ? (found, storedAt) : nil
+        return isKnown ? (found, storedAtMicroseconds) : nil
     }
 }

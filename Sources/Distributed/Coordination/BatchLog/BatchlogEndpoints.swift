@@ -14,10 +14,10 @@ package enum BatchlogEndpoints {
     ) -> [NodeID] {
         var racks: [[NodeID]] = []
         var rackIndexes: [String: Int] = [:]
-        var near: [NodeID] = []
+        var localNodes: [NodeID] = []
         for node in nodes.shuffled(using: &random) {
             if node.rack == localRack {
-                near.append(node.id)
+                localNodes.append(node.id)
             } else if let rackIndex = rackIndexes[node.rack] {
                 racks[rackIndex].append(node.id)
             } else {
@@ -30,6 +30,6 @@ package enum BatchlogEndpoints {
         for depth in 0..<deepest {
             for rack in racks where depth < rack.count { ordered.append(rack[depth]) }
         }
-        return ordered + near
+        return ordered + localNodes
     }
 }

@@ -46,7 +46,7 @@ package final class PartitionWrites: Sendable {
         var indexesByShard: [[Int]] = Array(repeating: [], count: writers.count)
         for index in writes.indices { indexesByShard[node.slices.shard(of: writes[index].token)].append(index) }
         let shards: [Int] = indexesByShard.indices.filter { !indexesByShard[$0].isEmpty }
-        let works: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
+        let tasks: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
             let (writer, own): (WriteCoordinator, [PartitionWrite]) = (
                 writers[shard], indexesByShard[shard].map { writes[$0] }
             )
@@ -55,7 +55,7 @@ package final class PartitionWrites: Sendable {
             }
         }
         var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
-        for (shard, work) in zip(shards, works) {
+        for (shard, work) in zip(shards, tasks) {
             // If the work did not run to completion, all of its writes count as failed.
             for (index, error) in zip(indexesByShard[shard], (try? await work.value()) ?? []) {
                 failures[index] = error.map { $0 as? CoordinationFailure ?? unknown }

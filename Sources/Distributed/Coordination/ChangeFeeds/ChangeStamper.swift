@@ -17,8 +17,8 @@ package struct ChangeStamper {
 
     /// The size up to which a mutation without an image fits a commit log record with its change, whatever its key.
     package static func safeByteCount(within mutationLimit: Int) -> Int {
-        let room: Int = mutationLimit - overheadByteCount
-        return max(room / 3, (room - PartitionKey.maximumByteCount) / 2)
+        let availableByteCount: Int = mutationLimit - overheadByteCount
+        return max(availableByteCount / 3, (availableByteCount - PartitionKey.maximumByteCount) / 2)
     }
 
     /// Gives a change its ID, for a logged batch that may be sent more than once.

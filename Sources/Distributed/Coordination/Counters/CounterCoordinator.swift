@@ -122,16 +122,16 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// Returns the candidate leaders in the order in which to try them: the local datacenter first, then the others.
     /// Each group is shuffled to spread the load.
     private func leaders(_ plan: ReplicaPlan, _ alive: UInt64) -> [Int] {
-        var near: [Int] = []
-        var far: [Int] = []
+        var localReplicas: [Int] = []
+        var remoteReplicas: [Int] = []
         for position in 0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount)
         where alive & 1 << UInt64(position) != 0 {
-            if plan.set.isLocal[position] { near.append(position) } else { far.append(position) }
+            if plan.set.isLocal[position] { localReplicas.append(position) } else { remoteReplicas.append(position) }
         }
         var random = EntropyGenerator(host.entropy)
-        near.shuffle(using: &random)
-        far.shuffle(using: &random)
-        return near + far
+        localReplicas.shuffle(using: &random)
+        remoteReplicas.shuffle(using: &random)
+        return localReplicas + remoteReplicas
     }
 
     private func checkLeaderResponse(
@@ -200,8 +200,8 @@ package final class CounterCoordinator: @unchecked Sendable {
         mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?
     ) {
         if !locks.enterIfFree(deltas.token) {
-            let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
-            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else {
+            let timeout: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
+            guard await locks.enter(deltas.token, within: timeout, on: replica.store.loop) else {
                 throw outcome.timeoutFailure
             }
         }

@@ -113,7 +113,7 @@ struct CounterShards {
 
     private let node: UUID
     /// Most updates have one counter, which then needs no dictionary.
-    private var first: (place: CellKey, shard: CounterContext.Shard)?
+    private var first: (key: CellKey, shard: CounterContext.Shard)?
     private var others: [CellKey: CounterContext.Shard] = [:]
 
     init(node: UUID) {
@@ -121,11 +121,11 @@ struct CounterShards {
     }
 
     private func shard(at cellKey: CellKey) -> CounterContext.Shard? {
-        first?.place == cellKey ? first?.shard : others[cellKey]
+        first?.key == cellKey ? first?.shard : others[cellKey]
     }
 
     private mutating func set(_ shard: CounterContext.Shard, at cellKey: CellKey) {
-        if first == nil || first?.place == cellKey { first = (cellKey, shard) } else { others[cellKey] = shard }
+        if first == nil || first?.key == cellKey { first = (cellKey, shard) } else { others[cellKey] = shard }
     }
 
     /// Records this node's shards from a stored row.

@@ -128,9 +128,9 @@ package enum HintReceiver {
     ///
     /// - Parameter apply: applies one hint and returns once it is as durable as a write. If it throws, the whole batch
     ///   is resent later, so it must not throw for a hint that can never be applied, such as one for a dropped table.
-    /// - Parameter succession: stores hints addressed to other nodes. If nil, such hints are rejected.
+    /// - Parameter transfer: stores hints addressed to other nodes. If nil, such hints are rejected.
     package static func register(
-        on messenger: any Messenger, local: NodeID, succession: HintTransfer? = nil,
+        on messenger: any Messenger, local: NodeID, transfer: HintTransfer? = nil,
         apply: @escaping @Sendable (NodeID, Hint) async throws -> Void
     ) {
         messenger.handle(.hint) { incoming in
@@ -140,26 +140,26 @@ package enum HintReceiver {
             } catch {
                 throw Refusal(code: malformedCode, reason: "\(error)")
             }
-            guard batch.target == local || succession != nil else {
+            guard batch.target == local || transfer != nil else {
                 throw Refusal(code: wrongTargetCode, reason: "the hints are for \(batch.target)")
             }
-            let sound: [Hint] = batch.hints.filter(isWellFormed)
+            let wellFormed: [Hint] = batch.hints.filter(isWellFormed)
             do {
                 if batch.target == local {
-                    if let succession {
-                        try await succession.apply(sound) { try await apply(incoming.sender, $0) }
+                    if let transfer {
+                        try await transfer.apply(wellFormed) { try await apply(incoming.sender, $0) }
                     } else {
-                        for hint in sound { try await apply(incoming.sender, hint) }
+                        for hint in wellFormed { try await apply(incoming.sender, hint) }
                     }
                 } else {
-                    try await succession?.accept(sound, for: batch.target)
+                    try await transfer?.accept(wellFormed, for: batch.target)
                 }
             } catch {
                 throw Refusal(code: retryLaterCode, reason: "\(error)")
             }
             var writer = ByteWriter(capacity: 8)
-            writer.write(UInt32(truncatingIfNeeded: sound.count))
-            writer.write(UInt32(truncatingIfNeeded: batch.hints.count - sound.count))
+            writer.write(UInt32(truncatingIfNeeded: wellFormed.count))
+            writer.write(UInt32(truncatingIfNeeded: batch.hints.count - wellFormed.count))
             return writer.array()
         }
     }

@@ -38,7 +38,7 @@ final class HintRun: @unchecked Sendable {
 final class HintBuffer: @unchecked Sendable {
     private var runs: [NodeID: HintRun] = [:]
     private(set) var byteCount = 0
-    /// Whether a flush has been requested since the last `take`.
+    /// Whether a flush has been requested since the last `drain`.
     var isFlushRequested = false
 
     func run(for id: NodeID) -> HintRun? { runs[id] }
@@ -60,12 +60,12 @@ final class HintBuffer: @unchecked Sendable {
     }
 
     /// Removes and returns all runs, sorted by replica.
-    func take() -> [HintRun] {
-        let taken: [HintRun] = runs.values.filter { $0.hintCount > 0 }.sorted { $0.target.id < $1.target.id }
+    func drain() -> [HintRun] {
+        let drained: [HintRun] = runs.values.filter { $0.hintCount > 0 }.sorted { $0.target.id < $1.target.id }
         runs = [:]
         byteCount = 0
         isFlushRequested = false
-        return taken
+        return drained
     }
 }
 

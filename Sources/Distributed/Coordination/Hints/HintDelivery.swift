@@ -175,7 +175,7 @@ package final class HintDelivery: @unchecked Sendable {
     /// Returns the node to which a replica's hints should be sent now, or nil if there is none.
     private func receiver(of id: NodeID) -> NodeID? {
         guard isRunning else { return nil }
-        if let heir = redirects[id] { return heir }
+        if let redirected = redirects[id] { return redirected }
         if !isPaused, liveness.isAlive(id) { return id }
         guard let successor, successor != id, liveness.isAlive(successor) else { return nil }
         return successor
@@ -235,10 +235,10 @@ package final class HintDelivery: @unchecked Sendable {
         _ file: HintFile, from opened: any DiskFile, of folder: ReplicaHintFiles
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
-        var flight = HintSendWindow(
+        var sendWindow = HintSendWindow(
             folder: folder, file: file.name, noteByteCount: HintDelivery.progressIntervalByteCount)
-        var isGoingOn = true
-        while isGoingOn, reader.offset < file.byteCount {
+        var shouldContinue = true
+        while shouldContinue, reader.offset < file.byteCount {
             let start: Int = reader.offset
             let readByteCount: Int = min(
                 max(reader.neededByteCount, HintDelivery.windowByteCount), file.byteCount - start)
@@ -246,13 +246,13 @@ package final class HintDelivery: @unchecked Sendable {
             do throws(DiskError) {
                 window = try await HintDelivery.read(readByteCount, at: start, of: opened)
             } catch {
-                _ = await flight.awaitResponses(all: true)
+                _ = await sendWindow.awaitResponses(all: true)
                 throw error
             }
             // A short read means that the file has been truncated.
             let isEnd: Bool = window.count < readByteCount || start + readByteCount >= file.byteCount
             let entries: [HintFileReader.Entry] = reader.read(window, isEnd: isEnd)
-            isGoingOn = await send(entries, file.name, folder, &flight)
+            shouldContinue = await send(entries, file.name, folder, &sendWindow)
             if window.count < readByteCount {
                 store.report(
                     .missing(
@@ -260,13 +260,13 @@ package final class HintDelivery: @unchecked Sendable {
                 break
             }
         }
-        let areAllAnswered: Bool = await flight.awaitResponses(all: true)
-        if reader.corruptCount > 0, isGoingOn, areAllAnswered {
+        let areAllAnswered: Bool = await sendWindow.awaitResponses(all: true)
+        if reader.corruptCount > 0, shouldContinue, areAllAnswered {
             counters.corrupt += reader.corruptCount
-            store.counters.damaged += reader.corruptCount
+            store.counters.corrupt += reader.corruptCount
             store.report(.corrupt(path: folder.path(file.name.name), recordCount: reader.corruptCount))
         }
-        return isGoingOn && areAllAnswered ? .delivered : .interrupted
+        return shouldContinue && areAllAnswered ? .delivered : .interrupted
     }
 
     /// Reads a window. Unreadable sectors are skipped like corrupt records.
@@ -282,7 +282,7 @@ package final class HintDelivery: @unchecked Sendable {
     /// Sends the entries in batches. Returns false if the session must stop.
     private func send(
         _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: ReplicaHintFiles,
-        _ flight: inout HintSendWindow
+        _ sendWindow: inout HintSendWindow
     ) async -> Bool {
         let id: NodeID = folder.target.id
         var windowOffset = 0
@@ -291,11 +291,11 @@ package final class HintDelivery: @unchecked Sendable {
             let (hints, byteCount, next) = batch(entries, from: windowOffset)
             let end: Int = entries[next - 1].end
             windowOffset = next
-            guard await pace(byteCount) else { return false }
-            while flight.count >= max(1, store.options.batchesInFlight) {
-                guard await flight.awaitResponses(all: false) else { return false }
+            guard await waitForThrottle(byteCount) else { return false }
+            while sendWindow.count >= max(1, store.options.batchesInFlight) {
+                guard await sendWindow.awaitResponses(all: false) else { return false }
             }
-            flight.add(end: end, send(hints, to: id))
+            sendWindow.add(end: end, send(hints, to: id))
         }
         return true
     }
@@ -334,7 +334,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     private func send(_ chosen: [Hint], to id: NodeID) -> InFlightHintBatch {
-        let way = InFlightHintBatch()
+        let inFlight = InFlightHintBatch()
         // The throttle may have delayed the hints for long enough that their table was truncated meanwhile.
         let hints: [Hint] = chosen.filter { !isFromBeforeTruncation($0) }.map { stored in
             var hint: Hint = stored
@@ -343,16 +343,16 @@ package final class HintDelivery: @unchecked Sendable {
         }
         counters.truncatedTableHints += chosen.count - hints.count
         guard !hints.isEmpty else {
-            way.isAcknowledged = true
-            return way
+            inFlight.isAcknowledged = true
+            return inFlight
         }
         let bytes: [UInt8] = HintBatch(target: redirects[id] ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
-        way.work = background.run("hint batch", on: loop) { [self] in
+        inFlight.work = background.run("hint batch", on: loop) { [self] in
             do throws(MessageFailure) {
                 let answer: [UInt8] = try await messenger.request(.hint, bytes, to: receiver, timeout: timeout)
-                way.isAcknowledged = true
+                inFlight.isAcknowledged = true
                 let malformedCount: Int = min(hints.count, HintDelivery.malformedCount(answer))
                 counters.malformed += malformedCount
                 counters.delivered += hints.count - malformedCount
@@ -360,7 +360,7 @@ package final class HintDelivery: @unchecked Sendable {
                 if error == .timedOut(receiver) { counters.timedOutBatches += 1 } else { counters.failedBatches += 1 }
             }
         }
-        return way
+        return inFlight
     }
 
     private static func malformedCount(_ answer: [UInt8]) -> Int {
@@ -374,7 +374,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     /// Waits until the throttle allows `byteCount` bytes. Returns false if the session was canceled meanwhile.
-    private func pace(_ byteCount: Int) async -> Bool {
+    private func waitForThrottle(_ byteCount: Int) async -> Bool {
         do throws(CancellationError) {
             try await throttle.acquire(byteCount, sharedBy: otherNodeCount)
             return true
@@ -397,7 +397,7 @@ private struct HintSendWindow {
     private let folder: ReplicaHintFiles
     private let file: HintFileName
     private let progressIntervalByteCount: Int
-    private var batches: [(end: Int, way: InFlightHintBatch)] = []
+    private var batches: [(end: Int, inFlight: InFlightHintBatch)] = []
     private var acknowledgedOffset = 0
     private var savedOffset = 0
     private var hasFailed = false
@@ -410,8 +410,8 @@ private struct HintSendWindow {
 
     var count: Int { batches.count }
 
-    mutating func add(end: Int, _ way: InFlightHintBatch) {
-        batches.append((end, way))
+    mutating func add(end: Int, _ inFlight: InFlightHintBatch) {
+        batches.append((end, inFlight))
     }
 
     /// Waits for the oldest batch, or for all. Returns false if any batch so far was not acknowledged. Progress stops
@@ -419,8 +419,8 @@ private struct HintSendWindow {
     mutating func awaitResponses(all: Bool) async -> Bool {
         while !batches.isEmpty {
             let oldest = batches.removeFirst()
-            await oldest.way.work?.wait()
-            if !oldest.way.isAcknowledged { hasFailed = true }
+            await oldest.inFlight.work?.wait()
+            if !oldest.inFlight.isAcknowledged { hasFailed = true }
             if !hasFailed {
                 acknowledgedOffset = oldest.end
                 let isNoted: Bool = acknowledgedOffset - savedOffset >= progressIntervalByteCount

@@ -23,7 +23,7 @@ package final class HintStore: @unchecked Sendable {
         package var refused = 0
         /// Hints that were accepted but could not be written to disk.
         package var lost = 0
-        package var damaged = 0
+        package var corrupt = 0
         package var flushes = 0
     }
 
@@ -73,7 +73,7 @@ package final class HintStore: @unchecked Sendable {
     let gate = SerialGate()
     private let flushSignal = HintFlushSignal()
     private var work: (any BackgroundWork)?
-    private var isSyncWanted = false
+    private var needsSync = false
     private var datacenters: [NodeID: String] = [:]
     private var isGloballyEnabled: Bool
     private var closedDatacenters: [String]
@@ -137,7 +137,7 @@ package final class HintStore: @unchecked Sendable {
         for target: NodeID, created: Int64, grace: UInt32, mutation: RawSpan, on loop: Int, isInherited: Bool = false
     ) throws(HintRejection) {
         _ = try enqueue(target, created, grace, mutation, loop, isInherited)
-        if buffers[loop].byteCount * 2 > bufferLimit { requestFlush(loop, isSyncWanted: false) }
+        if buffers[loop].byteCount * 2 > bufferLimit { requestFlush(loop, needsSync: false) }
     }
 
     /// Stores a hint and returns once it has the configured durability. Such a hint satisfies consistency level ANY.
@@ -147,7 +147,7 @@ package final class HintStore: @unchecked Sendable {
         let run: HintRun = try enqueue(target, created, grace, mutation.span.bytes, loop, isInherited)
         let failure: HintRejection? = await withUnsafeContinuation { continuation in
             run.waiting.append(continuation)
-            requestFlush(loop, isSyncWanted: true)
+            requestFlush(loop, needsSync: true)
         }
         if let failure { throw failure }
     }
@@ -197,13 +197,13 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    private func requestFlush(_ loop: Int, isSyncWanted: Bool) {
+    private func requestFlush(_ loop: Int, needsSync: Bool) {
         let buffer: HintBuffer = buffers[loop]
-        let isSyncWanted: Bool = isSyncWanted && options.durability == .synced
-        guard !buffer.isFlushRequested || isSyncWanted else { return }
+        let needsSync: Bool = needsSync && options.durability == .synced
+        guard !buffer.isFlushRequested || needsSync else { return }
         buffer.isFlushRequested = true
         loops[0].execute { [self] in
-            if isSyncWanted { self.isSyncWanted = true }
+            if needsSync { self.needsSync = true }
             flushSignal.signal()
         }
     }
@@ -215,7 +215,7 @@ package final class HintStore: @unchecked Sendable {
             let isLast: Bool = isClosed.load(ordering: .acquiring)
             if !isLast {
                 let timer = loops[0].schedule(after: options.flushPeriod) { [self] in
-                    isSyncWanted = true
+                    needsSync = true
                     flushSignal.signal()
                 }
                 await flushSignal.wait()
@@ -234,8 +234,8 @@ package final class HintStore: @unchecked Sendable {
             await findUnopened()
             retryAtNanoseconds = time.monotonicNanoseconds &+ HintStore.retryNanoseconds
         }
-        let isDue: Bool = isSyncWanted || isLast
-        isSyncWanted = false
+        let isDue: Bool = needsSync || isLast
+        needsSync = false
         let runs: [HintRun] = await takeAll()
         // A durable hint may have been added while the buffers were collected.
         let isSynced: Bool = isDue || options.durability == .synced && runs.contains { !$0.waiting.isEmpty }
@@ -258,7 +258,7 @@ package final class HintStore: @unchecked Sendable {
         var runs: [HintRun] = []
         for (index, loop) in loops.enumerated() {
             let buffer: HintBuffer = buffers[index]
-            runs += await loop.value { buffer.take() }
+            runs += await loop.value { buffer.drain() }
         }
         return runs
     }
@@ -282,7 +282,7 @@ package final class HintStore: @unchecked Sendable {
 
     /// Updates the cluster members, and records which of them are down.
     package func setMembers(_ members: [Member], isAlive: @escaping @Sendable (NodeID) -> Bool) async {
-        let hasOthersNow: Bool = await onLoop { [self] in
+        let hasPeersNow: Bool = await onLoop { [self] in
             datacenters = [:]
             for member in members {
                 datacenters[member.id] = member.datacenter
@@ -295,7 +295,7 @@ package final class HintStore: @unchecked Sendable {
             isMarked = true
             return true
         }
-        if hasOthersNow { await markUnwritten() }
+        if hasPeersNow { await markUnwritten() }
     }
 
     /// Records that a replica went up or down; going down starts the hint window. On loop 0 (`Liveness` listener).
@@ -395,7 +395,7 @@ package final class HintStore: @unchecked Sendable {
         let failures: Int = failureCount.load(ordering: .relaxed)
         try await body()
         if createdCount.load(ordering: .relaxed) != created {
-            await onLoop { [self] in isSyncWanted = true }
+            await onLoop { [self] in needsSync = true }
             await flush()
         }
         if forwardedCount.load(ordering: .relaxed) != forwarded, failureCount.load(ordering: .relaxed) != failures {

@@ -33,11 +33,11 @@ package struct HintTransfer: Sendable {
 
     /// Handles all hints concurrently, so that they share a sync. With one sync each, a batch could always time out.
     private func forAll(_ hints: [Hint], _ body: @escaping @Sendable (Hint) async throws -> Void) async throws {
-        let works: [LoopWork<Void, any Error>] = hints.map { hint in
+        let tasks: [LoopWork<Void, any Error>] = hints.map { hint in
             LoopWork("take over a hint", on: node.host.loops[0], of: node.host) { try await body(hint) }
         }
         var failure: (any Error)?
-        for work in works {
+        for work in tasks {
             do { try await work.value() } catch { failure = failure ?? error }
         }
         if let failure { throw failure }

@@ -25,10 +25,10 @@ extension IndexResponse {
             case .statistics(let part): if statistics == nil { statistics = part } else { statistics?.add(part) }
             }
         }
-        let ordered: [(bytes: [UInt8], place: IndexedRowKey)] = rowKeys.map { ($0.bytes, $0) }
+        let ordered: [(bytes: [UInt8], rowKey: IndexedRowKey)] = rowKeys.map { ($0.bytes, $0) }
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
             statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)
-            ?? .places(ordered.map(\.place), isComplete: isAll, horizon: horizon)
+            ?? .places(ordered.map(\.rowKey), isComplete: isAll, horizon: horizon)
     }
 }

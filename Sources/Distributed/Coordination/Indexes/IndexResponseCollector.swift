@@ -98,7 +98,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
 
     /// The union of all matches, up to the point that every replica has searched.
     var answer: IndexResponse {
-        var found: [(bytes: [UInt8], place: IndexedRowKey)] = []
+        var found: [(bytes: [UInt8], rowKey: IndexedRowKey)] = []
         var end: [UInt8]?
         var isAll = true
         var horizon: Float = .infinity

@@ -48,7 +48,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
         guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
-        let partitions = try PageRequest.readPartitions(&reader, isOne: flags & 1 != 0)
+        let partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 1 != 0)
         var after: IndexedRowKey?
         if flags & 2 != 0 {
             let rowKey: [UInt8] = try IndexSearchRequest.readBytes(&reader)

@@ -16,41 +16,41 @@ extension ReadCoordinator {
     ) async -> IndexResponse? {
         guard let first = plans.first, let nodes = fewestNodes(for: plans, level) else { return nil }
         let placement: UInt64 = first.placement
-        let gather = NearestResponseCollector(plans, level, asking: nodes)
-        for id in nodes { search(id, request, gather, placement, timeoutMilliseconds, trace) }
+        let collector = NearestResponseCollector(plans, level, asking: nodes)
+        for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
         let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in
-            for id in gather.addSubstitutes(view.liveness) {
-                search(id, request, gather, placement, timeoutMilliseconds, trace)
+            for id in collector.addSubstitutes(view.liveness) {
+                search(id, request, collector, placement, timeoutMilliseconds, trace)
             }
         }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
-            gather.finish(false)
+            collector.finish(false)
         }
         defer { timer.cancel() }
-        return await gather.wait() ? gather.answer : nil
+        return await collector.wait() ? collector.answer : nil
     }
 
     private func search(
-        _ id: NodeID, _ request: IndexSearchRequest, _ gather: NearestResponseCollector, _ placement: UInt64,
+        _ id: NodeID, _ request: IndexSearchRequest, _ collector: NearestResponseCollector, _ placement: UInt64,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) {
-        guard gather.end == nil else { return }
+        guard collector.end == nil else { return }
         guard id != view.local else {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    gather.add(try await node.searchIndex(request), from: id)
-                } catch { gather.fail(id) }
+                    collector.add(try await node.searchIndex(request), from: id)
+                } catch { collector.fail(id) }
             }
             return
         }
         trace?.add("searching the index of \(view.messages.traceText(of: id))")
         let link: PeerLink = view.messages.link(to: id, lane: .bulk)
         let outcome: SendOutcome = link.begin(
-            .findPlaces, for: gather, tag: 0, timeoutMilliseconds: timeoutMilliseconds, placement: placement,
+            .findPlaces, for: collector, tag: 0, timeoutMilliseconds: timeoutMilliseconds, placement: placement,
             trace: trace)
-        guard outcome == .ready else { return gather.fail(id) }
+        guard outcome == .ready else { return collector.fail(id) }
         request.write(to: &link.output)
         link.end()
     }

@@ -29,42 +29,42 @@ extension ReadCoordinator {
         }
         let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
-        let gather = IndexResponseCollector(
+        let collector = IndexResponseCollector(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)
-        gather.sendRequest = { [unowned self, unowned gather] position in
-            self.sendSearch(position, request, plan, gather, timeoutMilliseconds, trace)
+        collector.sendRequest = { [unowned self, unowned collector] position in
+            self.sendSearch(position, request, plan, collector, timeoutMilliseconds, trace)
         }
-        for position in chosen { gather.query(position) }
+        for position in chosen { collector.query(position) }
         let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) {
-            gather.speculate()
+            collector.speculate()
         }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
-            gather.finish(.timedOut)
+            collector.finish(.timedOut)
         }
         defer { timer.cancel() }
-        let end: PageOutcome = await gather.wait()
-        for position in gather.unready {
+        let end: PageOutcome = await collector.wait()
+        for position in collector.unready {
             trace?.add("The index is not ready on \(view.messages.traceText(of: plan.set.node(at: position)))")
         }
         switch end {
-        case .met: return gather.answer
-        case .failed where gather.isStale:
+        case .met: return collector.answer
+        case .failed where collector.isStale:
             guard await hasMoved(since: plan.placement, within: timeoutMilliseconds / 2) else { fallthrough }
             throw PlacementMoved()
         case .timedOut,
-            .failed where gather.failures.isSilence:
+            .failed where collector.failures.areAllUnresponsive:
             throw CoordinationFailure.readTimedOut(
-                level, received: gather.responded.nonzeroBitCount, required: rule.needed, hasData: false)
+                level, received: collector.responded.nonzeroBitCount, required: rule.needed, hasData: false)
         case .failed:
             throw CoordinationFailure.readFailed(
-                level, received: gather.responded.nonzeroBitCount, required: rule.needed, hasData: false,
-                failures: gather.failures)
+                level, received: collector.responded.nonzeroBitCount, required: rule.needed, hasData: false,
+                failures: collector.failures)
         }
     }
 
     private func sendSearch(
-        _ position: Int, _ request: IndexSearchRequest, _ plan: ReplicaPlan, _ gather: IndexResponseCollector,
+        _ position: Int, _ request: IndexSearchRequest, _ plan: ReplicaPlan, _ collector: IndexResponseCollector,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) {
         let target: NodeID = plan.set.node(at: position)
@@ -72,9 +72,9 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    gather.answer(position, try await node.searchIndex(request))
+                    collector.answer(position, try await node.searchIndex(request))
                 } catch {
-                    gather.fail(position, ReplicaError.reason(error))
+                    collector.fail(position, ReplicaError.reason(error))
                 }
             }
             return
@@ -82,10 +82,10 @@ extension ReadCoordinator {
         trace?.add("searching the index of \(view.messages.traceText(of: target))")
         let link: PeerLink = view.messages.link(to: target, lane: .bulk)
         let outcome: SendOutcome = link.begin(
-            .findPlaces, for: gather, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
+            .findPlaces, for: collector, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
             placement: plan.placement, trace: trace)
         guard outcome == .ready else {
-            loop.execute { gather.fail(position, .nodeDown) }
+            loop.execute { collector.fail(position, .nodeDown) }
             return
         }
         request.write(to: &link.output)

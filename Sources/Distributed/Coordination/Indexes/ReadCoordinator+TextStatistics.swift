@@ -20,8 +20,8 @@ extension ReadCoordinator {
     ) async -> TextStatistics {
         var total: TextStatistics = TextStatistics(termCount: terms.count)
         var (open, failed): ([ReplicatedTokens], Set<NodeID>) = (ranges, [])
-        for patience in ReadCoordinator.statisticsTimeoutsMilliseconds where !open.isEmpty {
-            let timeout: UInt32 = max(1, min(patience, timeoutMilliseconds / 3))
+        for attemptMilliseconds in ReadCoordinator.statisticsTimeoutsMilliseconds where !open.isEmpty {
+            let timeout: UInt32 = max(1, min(attemptMilliseconds, timeoutMilliseconds / 3))
             let shares: [(node: NodeID, ranges: [ReplicatedTokens])] = divide(&open, level, avoiding: failed)
             let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
                 var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
@@ -34,7 +34,7 @@ extension ReadCoordinator {
             }
             defer { timer.cancel() }
             for (share, search) in zip(shares, searches) {
-                let isLast: Bool = patience == ReadCoordinator.statisticsTimeoutsMilliseconds.last
+                let isLast: Bool = attemptMilliseconds == ReadCoordinator.statisticsTimeoutsMilliseconds.last
                 let tried: Set<NodeID> = failed.union([share.node])
                 var answer: StatisticsResponse = await search.wait()
                 if case .counted(let part) = answer, part.isPartial, !isLast,

@@ -39,7 +39,7 @@ package enum PaxosPromise: Hashable, Sendable {
     /// The replica will reject lower ballots, and reports its last accepted and committed proposals.
     case promised(accepted: PaxosProposal?, committed: PaxosProposal?)
     /// The replica has promised a higher ballot, or gives priority to a proposer that has waited longer.
-    case refused(by: Ballot, isCourtesy: Bool)
+    case refused(by: Ballot, isByPriority: Bool)
 }
 
 /// The Paxos acceptor rules for prepare, propose and commit. The safety of the protocol depends on them alone.
@@ -57,7 +57,7 @@ package struct PaxosAcceptor: Sendable {
     /// Handles a prepare. The same ballot may be prepared again, to read further pages or as a duplicate message.
     package func prepare(_ ballot: Ballot, _ state: PaxosState) -> (PaxosState, PaxosPromise) {
         guard isAcceptable(ballot, state.floor) else {
-            return (state, .refused(by: state.floor, isCourtesy: false))
+            return (state, .refused(by: state.floor, isByPriority: false))
         }
         var next: PaxosState = state
         next.promised = ballot
@@ -87,7 +87,7 @@ package struct PaxosAcceptor: Sendable {
     /// Handles a commit. It is never rejected: a decision is final, regardless of later promises.
     ///
     /// - Returns: The new state, and whether the mutation must be applied.
-    package func commit(_ proposal: PaxosProposal, _ state: PaxosState) -> (PaxosState, isToApply: Bool) {
+    package func commit(_ proposal: PaxosProposal, _ state: PaxosState) -> (PaxosState, mustApply: Bool) {
         if let known = state.committed, known.ballot >= proposal.ballot {
             // This replica may have missed an earlier decision.
             return (state, known.ballot != proposal.ballot)

@@ -32,7 +32,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     var mayBeRetried: Bool = false
     /// Whether this attempt failed on a stale placement and will be retried. The next attempt then stores the hints,
     /// since it knows whether a quorum has the change.
-    private(set) var isToBeRetried: Bool = false
+    private(set) var needsRetry: Bool = false
 
     init(
         _ message: PaxosCommitMessage, _ plan: ReplicaPlan, _ level: Consistency, _ rule: ConsistencyRequirement,
@@ -148,7 +148,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         switch change {
         case .undecided: break
         case .succeeded: finish(nil)
-        case .failed where failures.isSilence || isStale: failAsTimedOut()
+        case .failed where failures.areAllUnresponsive || isStale: failAsTimedOut()
         case .failed:
             finish(
                 .writeFailed(
@@ -159,7 +159,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     }
 
     private func failAsTimedOut() {
-        isToBeRetried = mayBeRetried && isStale
+        needsRetry = mayBeRetried && isStale
         let received: Int = quorum.rule.received(quorum.confirmed)
         finish(.writeTimedOut(.simple, level, received: received, required: quorum.rule.needed))
     }
@@ -169,7 +169,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         timer = nil
         guard let change = change.take() else { return }
         change.end()
-        if isToBeRetried { return }
+        if needsRetry { return }
         for node in change.missingReplicas { hint(node, change.hint(for: node, plan, confirmed: quorum.confirmed)) }
     }
 }

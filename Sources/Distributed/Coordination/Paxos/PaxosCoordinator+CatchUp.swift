@@ -109,12 +109,12 @@ extension PaxosCoordinator {
                 // The rows may have been deleted and purged while this node was paused.
                 let slack: UInt64 = UInt64(ReadCoordinator.Round.repairSlackSeconds) * 1_000_000_000
                 guard host.time.monotonicNanoseconds < run.deadlineNanoseconds &+ slack else { return false }
-                let gather = PaxosResponseCollector(CopyRound(silent: targets), on: loop)
+                let collector = PaxosResponseCollector(CopyRound(silent: targets), on: loop)
                 for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
                 where targets & 1 << UInt64(position) != 0 {
-                    send(ReadRepair(span, piece), position, epoch, run, gather)
+                    send(ReadRepair(span, piece), position, epoch, run, collector)
                 }
-                guard await gather.wait(atMost: limit).silent == 0 else { return false }
+                guard await collector.wait(atMost: limit).silent == 0 else { return false }
             }
         }
         return true
@@ -122,7 +122,7 @@ extension PaxosCoordinator {
 
     private func send(
         _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun,
-        _ gather: PaxosResponseCollector<CopyRound>
+        _ collector: PaxosResponseCollector<CopyRound>
     ) {
         let node: NodeID = run.plan.set.node(at: position)
         guard position != run.plan.localPosition else {
@@ -131,18 +131,18 @@ extension PaxosCoordinator {
             host.background.run("catch up with a decision", on: loop) {
                 do {
                     try await shard.apply(repair.mutation, ticket)
-                    gather.update { $0.confirmed(position) }
+                    collector.update { $0.confirmed(position) }
                 } catch {
-                    gather.update { $0.failed(position, node, ReplicaError.reason(error)) }
+                    collector.update { $0.failed(position, node, ReplicaError.reason(error)) }
                 }
             }
             return
         }
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .readRepair, for: gather, tag: UInt64(position),
+            .readRepair, for: collector, tag: UInt64(position),
             timeoutMilliseconds: run.request.timeouts.write.paxosMilliseconds, placement: epoch, trace: run.trace)
-        guard outcome == .ready else { return gather.update { $0.failed(position, node, .nodeDown) } }
+        guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }
         repair.write(to: &link.output)
         link.end()
     }

@@ -24,17 +24,17 @@ extension PaxosCoordinator {
         else { return false }
         run.trace?.add("The commit is late: looking for a later decision")
         let deadline: UInt64 = run.request.timeouts.contentionDeadline(host.time)
-        let look: PaxosRun = PaxosRun(run.request, isRead: true, since: run.since, deadline: deadline, self)
-        look.highest = max(run.highest, decision.ballot)
+        let readRun: PaxosRun = PaxosRun(run.request, isRead: true, since: run.since, deadline: deadline, self)
+        readRun.highest = max(run.highest, decision.ballot)
         let round: PrepareRound
-        do { round = try await prepareUntilPromised(look) } catch {
+        do { round = try await prepareUntilPromised(readRun) } catch {
             run.trace?.add("The commit is left to the next ballot, because no quorum answered: \(error)")
             let needed: Int = run.rule.needed
             throw decision.transaction == nil
                 ? CoordinationFailure.outcomeUnknown(run.request.serial, received: 0, required: needed)
                 : CoordinationFailure.writeTimedOut(.simple, run.request.commit, received: 0, required: needed)
         }
-        release(round.ballot, look)
+        release(round.ballot, readRun)
         return round.latestCommit?.origin ?? .none > decision.origin
     }
 

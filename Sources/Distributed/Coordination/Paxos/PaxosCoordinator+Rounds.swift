@@ -79,7 +79,7 @@ extension PaxosCoordinator {
         let plan: ReplicaPlan = run.plan
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
-        let gather = PaxosResponseCollector(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
+        let collector = PaxosResponseCollector(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
         let limit: Duration = run.remainingTime(host.time)
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
@@ -88,29 +88,29 @@ extension PaxosCoordinator {
                 ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table,
                 key: run.request.key, read: read)
             if position == plan.localPosition {
-                prepareLocally(message, position, run, gather)
+                prepareLocally(message, position, run, collector)
             } else {
-                send(message, to: plan.set.node(at: position), position, limit, run, gather)
+                send(message, to: plan.set.node(at: position), position, limit, run, collector)
             }
         }
-        return await gather.wait(atMost: limit)
+        return await collector.wait(atMost: limit)
     }
 
     private func send(
         _ message: PaxosPrepare, to node: NodeID, _ position: Int, _ limit: Duration, _ run: PaxosRun,
-        _ gather: PaxosResponseCollector<PrepareRound>
+        _ collector: PaxosResponseCollector<PrepareRound>
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .paxosPrepare, for: gather, tag: UInt64(position), timeoutMilliseconds: limit.paxosMilliseconds,
+            .paxosPrepare, for: collector, tag: UInt64(position), timeoutMilliseconds: limit.paxosMilliseconds,
             trace: run.trace)
-        guard outcome == .ready else { return gather.update { $0.failed(position, node, .nodeDown) } }
+        guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }
         message.write(to: &link.output)
         link.end()
     }
 
     private func prepareLocally(
-        _ message: PaxosPrepare, _ position: Int, _ run: PaxosRun, _ gather: PaxosResponseCollector<PrepareRound>
+        _ message: PaxosPrepare, _ position: Int, _ run: PaxosRun, _ collector: PaxosResponseCollector<PrepareRound>
     ) {
         let trace: RequestTrace? = run.trace
         let local: NodeID = view.local
@@ -119,9 +119,9 @@ extension PaxosCoordinator {
             do {
                 let answer: PrepareResponse = try await replica.prepare(message)
                 trace?.add(answer, to: message)
-                gather.update { $0.recordResponse(position, answer.promise, answer.page) }
+                collector.update { $0.recordResponse(position, answer.promise, answer.page) }
             } catch {
-                gather.update { $0.failed(position, local, ReplicaError.reason(error)) }
+                collector.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
         }
     }
@@ -142,7 +142,7 @@ extension PaxosCoordinator {
         let plan: ReplicaPlan = run.plan
         let targets: UInt64 = try participants(run)
         let limit: Duration = run.request.timeouts.write
-        let gather = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop)
+        let collector = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop)
         run.proposedNanoseconds = host.time.monotonicNanoseconds
         run.trace?.add("Proposing with ballot \(proposal.ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
@@ -152,12 +152,12 @@ extension PaxosCoordinator {
                 decision: promises.lacksLatestCommit(position) ? decision : nil)
             message.truncation = run.truncation
             if position == plan.localPosition {
-                proposeLocally(message, position, run, gather)
+                proposeLocally(message, position, run, collector)
             } else {
-                send(message, to: plan.set.node(at: position), position, limit, run, gather)
+                send(message, to: plan.set.node(at: position), position, limit, run, collector)
             }
         }
-        let answers: ProposeRound = await gather.wait(atMost: limit)
+        let answers: ProposeRound = await collector.wait(atMost: limit)
         run.received = run.rule.received(answers.accepted)
         run.highest = max(run.highest, answers.highest)
         if !answers.isChosen { try await backOff(run) }
@@ -166,19 +166,19 @@ extension PaxosCoordinator {
 
     private func send(
         _ message: PaxosPropose, to node: NodeID, _ position: Int, _ limit: Duration, _ run: PaxosRun,
-        _ gather: PaxosResponseCollector<ProposeRound>
+        _ collector: PaxosResponseCollector<ProposeRound>
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .paxosPropose, for: gather, tag: UInt64(position), timeoutMilliseconds: limit.paxosMilliseconds,
+            .paxosPropose, for: collector, tag: UInt64(position), timeoutMilliseconds: limit.paxosMilliseconds,
             trace: run.trace)
-        guard outcome == .ready else { return gather.update { $0.notSent(position) } }
+        guard outcome == .ready else { return collector.update { $0.notSent(position) } }
         message.write(to: &link.output)
         link.end()
     }
 
     private func proposeLocally(
-        _ message: PaxosPropose, _ position: Int, _ run: PaxosRun, _ gather: PaxosResponseCollector<ProposeRound>
+        _ message: PaxosPropose, _ position: Int, _ run: PaxosRun, _ collector: PaxosResponseCollector<ProposeRound>
     ) {
         let trace: RequestTrace? = run.trace
         let local: NodeID = view.local
@@ -187,9 +187,9 @@ extension PaxosCoordinator {
             do {
                 let refusedBy: Ballot? = try await replica.propose(message)
                 trace?.add(refusedBy: refusedBy, message)
-                gather.update { $0.recordResponse(position, refusedBy: refusedBy) }
+                collector.update { $0.recordResponse(position, refusedBy: refusedBy) }
             } catch {
-                gather.update { $0.failed(position, local, ReplicaError.reason(error)) }
+                collector.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
         }
     }
@@ -208,7 +208,7 @@ extension PaxosCoordinator {
         var pause: Duration = .milliseconds(25)
         while let failure = await commit.wait() {
             // The partition has moved, and the rejections told this node that its metadata is stale.
-            guard commit.isToBeRetried else { throw failure }
+            guard commit.needsRetry else { throw failure }
             try await host.time.sleep(for: pause)
             pause = pause * 4
             if try await isSuperseded(decision, run) { return try checkStored(superseded: decision, run) }

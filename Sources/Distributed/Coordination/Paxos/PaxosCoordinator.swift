@@ -84,7 +84,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     ) async throws -> Result {
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let inherited: Int64? =
-            seniority.isEmpty ? nil : seniority.take(for: [request.token], now: host.time.monotonicNanoseconds)
+            seniority.isEmpty ? nil : seniority.removeOldest(for: [request.token], now: host.time.monotonicNanoseconds)
         let run = PaxosRun(request, isRead: isRead, since: inherited ?? view.clock.next(), deadline: deadline, self)
         do {
             return try await execute(run, body)
@@ -149,13 +149,13 @@ package final class PaxosCoordinator: @unchecked Sendable {
         _ value: PaxosProposal, _ result: Result?, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
         run.trace?.add("Finishing incomplete Paxos round with ballot \(value.ballot.uuid)")
-        let again: PaxosProposal = value.proposed(with: round.ballot)
-        guard try await propose(again, round, run).isChosen else { return nil }
+        let reproposal: PaxosProposal = value.proposed(with: round.ballot)
+        guard try await propose(reproposal, round, run).isChosen else { return nil }
         if let result {
-            try await commit(again, run)
+            try await commit(reproposal, run)
             return result
         }
-        await commitInBackground(again, run)
+        await commitInBackground(reproposal, run)
         return nil
     }
 

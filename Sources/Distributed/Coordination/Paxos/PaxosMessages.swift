@@ -74,10 +74,10 @@ package struct PrepareResponse: Sendable, Hashable {
 
     package func write(to writer: inout ByteWriter) {
         switch promise {
-        case .refused(let ballot, let isCourtesy):
+        case .refused(let ballot, let isByPriority):
             writer.write(UInt8(0))
             ballot.write(to: &writer)
-            writer.write(UInt8(isCourtesy ? 1 : 0))
+            writer.write(UInt8(isByPriority ? 1 : 0))
         case .promised(let accepted, let committed):
             writer.write(UInt8(1))
             var flags: UInt8 = 0
@@ -95,7 +95,7 @@ package struct PrepareResponse: Sendable, Hashable {
         var reader = ByteReader(bytes)
         guard try reader.readUInt8() == 1 else {
             let ballot = try Ballot(from: &reader)
-            self.promise = .refused(by: ballot, isCourtesy: try reader.readUInt8() != 0)
+            self.promise = .refused(by: ballot, isByPriority: try reader.readUInt8() != 0)
             self.page = nil
             return
         }

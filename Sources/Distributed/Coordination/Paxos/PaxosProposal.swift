@@ -40,9 +40,9 @@ package struct PaxosProposal: Hashable, Sendable {
 
     /// Returns the same value with a new ballot.
     package func proposed(with ballot: Ballot) -> PaxosProposal {
-        var again: PaxosProposal = self
-        again.ballot = ballot
-        return again
+        var reproposal: PaxosProposal = self
+        reproposal.ballot = ballot
+        return reproposal
     }
 
     /// The same decision, for replicas to record once a quorum has its rows.
@@ -114,7 +114,7 @@ package struct PaxosProposal: Hashable, Sendable {
 }
 
 /// The outcome of a proposal whose acceptance the proposer did not observe.
-package enum ProposalFate: Sendable, Equatable {
+package enum ProposalOutcome: Sendable, Equatable {
     case decided
     /// The proposal was not decided before the current ballot, and never will be once that ballot decides another
     /// value.
@@ -127,7 +127,7 @@ extension PaxosProposal? {
     /// Returns the fate of the value first proposed with `origin`, given that `self` is the last known decision.
     ///
     /// Values are decided in the order of their origins, so one that is missing between two ancestors was skipped.
-    package func fate(of origin: Ballot) -> ProposalFate {
+    package func proposalOutcome(of origin: Ballot) -> ProposalOutcome {
         guard let last = self, last.origin >= origin else { return .undecided }
         if last.origin == origin || last.ancestors.contains(origin) { return .decided }
         return last.ancestors.contains { $0 < origin } ? .undecided : .unknown

@@ -116,8 +116,8 @@ extension PaxosCoordinator {
     ) async throws -> Result? {
         let decision: SoleReplicaDecision<Result>
         do {
-            guard let made = try await replica.decideAsSoleReplica(run, view.clock, body) else { return nil }
-            decision = made
+            guard let decided = try await replica.decideAsSoleReplica(run, view.clock, body) else { return nil }
+            decision = decided
         } catch ReplicaError.storage(let failure) {
             throw failure
         } catch let failure as ReplicaError {

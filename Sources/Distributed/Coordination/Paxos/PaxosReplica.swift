@@ -33,17 +33,17 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
     private static let catchUpMicroseconds: Int64 = 10_000_000
 
-    /// - Parameter courtesy: how long a promised ballot has priority over requests that started later.
+    /// - Parameter priorityDuration: how long a promised ballot has priority over requests that started later.
     package init(
         shard: ReplicaShard, table: PaxosTable, acceptor: PaxosAcceptor = PaxosAcceptor(),
-        courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
+        priorityDuration: Duration = .milliseconds(200), placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
     ) {
         self.placement = placement
         self.lag = lag
         self.shard = shard
         self.table = table
         self.acceptor = acceptor
-        self.proposerPriority = ProposerPriority(courtesy)
+        self.proposerPriority = ProposerPriority(priorityDuration)
     }
 
     // MARK: Requests
@@ -80,7 +80,7 @@ package final class PaxosReplica: @unchecked Sendable {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
         guard mayPromise(stored, request.table, token) else { throw .storage(.overloaded) }
         if request.ballot.isNone {
-            guard stored.state.isQuiet else { return (.refused(by: stored.state.floor, isCourtesy: false), .start) }
+            guard stored.state.isQuiet else { return (.refused(by: stored.state.floor, isByPriority: false), .start) }
             let (accepted, committed): (PaxosProposal?, PaxosProposal?) = (
                 stored.state.accepted, stored.state.committed
             )
@@ -88,7 +88,7 @@ package final class PaxosReplica: @unchecked Sendable {
         }
         let now: UInt64 = shard.host.time.monotonicNanoseconds
         if proposerPriority.mustWait(token, since: request.since, now: now) {
-            return (.refused(by: stored.state.floor, isCourtesy: true), .start)
+            return (.refused(by: stored.state.floor, isByPriority: true), .start)
         }
         let (next, promise): (PaxosState, PaxosPromise) = acceptor.prepare(request.ballot, stored.state)
         guard case .promised = promise else { return (promise, .start) }
@@ -162,7 +162,7 @@ package final class PaxosReplica: @unchecked Sendable {
             let position: LogPosition = try await apply(
                 request.decision, &stored, request.table, request.key, ticket, isCatchUp: false)
             // An intent's record matters even without rows, and a ring change may already have streamed the state.
-            if request.decision.transaction != nil, let epoch, !shard.admission.isInForce(epoch, false) {
+            if request.decision.transaction != nil, let epoch, !shard.admission.isPlacementValid(epoch, false) {
                 throw .otherPlacement
             }
             return position
@@ -179,7 +179,7 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// Ends the priority of a ballot that its proposer has released.
     package func release(_ request: PaxosCommitMessage) {
-        if request.isSettlement { noteSettlement(request) }
+        if request.isSettlement { recordSettlement(request) }
         proposerPriority.finished(request.token, request.decision.ballot)
     }
 
@@ -191,11 +191,11 @@ package final class PaxosReplica: @unchecked Sendable {
         _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8],
         _ ticket: WriteTicket, isCatchUp: Bool
     ) async throws(ReplicaError) -> LogPosition {
-        let (committed, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
+        let (committed, mustApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
         // A late commit must not replace a newer decision that a stream has brought.
         let next: PaxosState = decision.ballot < stored.withheld ? stored.state : committed
         // A record of the decision that has overtaken its commit may have come without the rows.
-        guard isToApply || !isCatchUp else { return shard.store.log.lastPosition }
+        guard mustApply || !isCatchUp else { return shard.store.log.lastPosition }
         guard let target = shard.store.table(table) else { throw .unknownTable(table) }
         if !decision.mutation.isEmpty {
             // A replica that did not accept the value is not in the quorum that may still acknowledge it.
@@ -402,8 +402,8 @@ package final class PaxosReplica: @unchecked Sendable {
         shard.admission.view.clock.observe(state.floor.microseconds)
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
         let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: grace)
-        if state.accepted != stored.state.accepted { watch(state.accepted) }
-        if state.committed != stored.state.committed { watch(state.committed) }
+        if state.accepted != stored.state.accepted { trackIntent(state.accepted) }
+        if state.committed != stored.state.committed { trackIntent(state.committed) }
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed
         let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0, in: table) } : nil
         do {

@@ -76,9 +76,9 @@ package struct PrepareRound: ParticipantResponses, Sendable {
         let bit: UInt64 = bit(position)
         guard asked & bit != 0, (promised | refused | failedPositions) & bit == 0 else { return }
         switch promise {
-        case .refused(let other, let isCourtesy):
+        case .refused(let other, let isByPriority):
             refused |= bit
-            if isCourtesy { hasMetOlderRequest = true }
+            if isByPriority { hasMetOlderRequest = true }
             highest = max(highest, other)
         case .promised(let accepted, let committed):
             promised |= bit
@@ -169,7 +169,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package func step(attempts: [Ballot]) -> Step {
         var isLost = false
         for attempt in attempts {
-            switch latestCommit.fate(of: attempt) {
+            switch latestCommit.proposalOutcome(of: attempt) {
             case .decided: return .applied(origin: attempt)
             case .unknown: isLost = true
             case .undecided: break

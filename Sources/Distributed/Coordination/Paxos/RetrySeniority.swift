@@ -36,7 +36,7 @@ struct RetrySeniority {
     }
 
     /// Removes and returns the oldest age. Each is used once, since requests of equal age would overtake each other.
-    mutating func take(for tokens: [Token], now: UInt64) -> Int64? {
+    mutating func removeOldest(for tokens: [Token], now: UInt64) -> Int64? {
         sweep(now: now)
         guard let entry = entries[tokens]?.popLast() else { return nil }
         if entries[tokens]?.isEmpty == true { entries[tokens] = nil }

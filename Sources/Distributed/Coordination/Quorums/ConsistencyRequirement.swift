@@ -43,11 +43,11 @@ public final class ConsistencyRequirement: Sendable {
     @inlinable
     public func isMet(by answered: UInt64) -> Bool {
         guard first.isMet(by: answered) else { return false }
-        return others.isEmpty || areOthersMet(answered)
+        return others.isEmpty || areOtherGroupsMet(answered)
     }
 
     @usableFromInline
-    func areOthersMet(_ answered: UInt64) -> Bool {
+    func areOtherGroupsMet(_ answered: UInt64) -> Bool {
         others.allSatisfy { $0.isMet(by: answered) }
     }
 
@@ -85,8 +85,8 @@ extension ConsistencyRequirement {
     package static func reads(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts)
         -> ConsistencyRequirement
     {
-        let isForOne: Bool = [.any, .one, .localOne, .nodeLocal].contains(level)
-        return rule(level, set, counts, includingPending: set.isHandedOver && !isForOne)
+        let needsOneReplica: Bool = [.any, .one, .localOne, .nodeLocal].contains(level)
+        return rule(level, set, counts, includingPending: set.isHandedOver && !needsOneReplica)
     }
 
     /// Returns the rule for writes. Pending replicas count too, and each raises the required count by one. That

@@ -69,8 +69,8 @@ package final class FragmentCursor: SourceCursor {
 
     private func dropRows(after mark: [UInt8]) {
         let kept: Int =
-            rows.firstIndex { place in
-                let order: Int = mark.withUnsafeBytes { ByteOrder.compare(place.clustering, $0) }
+            rows.firstIndex { slice in
+                let order: Int = mark.withUnsafeBytes { ByteOrder.compare(slice.clustering, $0) }
                 return isReversed ? order < 0 : order > 0
             } ?? rows.count
         rows.removeLast(rows.count - kept)
@@ -92,15 +92,15 @@ package final class FragmentCursor: SourceCursor {
         rows.removeAll(keepingCapacity: true)
         nextRowIndex = 0
         while let next = try mutation.nextRow() {
-            let place = RowSlice(
+            let slice = RowSlice(
                 clustering: FragmentCursor.pointer(next.clustering), body: FragmentCursor.pointer(next.body))
             if let last = rows.last {
-                let order: Int = ByteOrder.compare(last.clustering, place.clustering)
+                let order: Int = ByteOrder.compare(last.clustering, slice.clustering)
                 guard isReversed ? order > 0 : order < 0 else {
                     throw .invalid(offset: offset, what: "rows of a page that are not in order")
                 }
             }
-            rows.append(place)
+            rows.append(slice)
         }
         var ranges = RangeDeletions()
         while let range = try mutation.nextRange() {

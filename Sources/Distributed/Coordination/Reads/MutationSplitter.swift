@@ -27,7 +27,7 @@ package struct MutationSplitter {
         var reader = try MutationReader(mutation.span.bytes)
         let key = [UInt8](copying: reader.key)
         var splitter = MutationSplitter(
-            table: reader.table, token: reader.token, key: key, room: byteLimit - overhead.mutation - key.count)
+            table: reader.table, token: reader.token, key: key, capacity: byteLimit - overhead.mutation - key.count)
         let staticRow = [UInt8](copying: reader.staticRow)
         if !reader.partitionDeletion.isNone {
             splitter.piece = MutationContent(deletion: reader.partitionDeletion)
@@ -49,11 +49,11 @@ package struct MutationSplitter {
         return splitter.pieces
     }
 
-    private init(table: UUID, token: Token, key: [UInt8], room: Int) {
+    private init(table: UUID, token: Token, key: [UInt8], capacity: Int) {
         self.table = table
         self.token = token
         self.key = key
-        self.capacity = room
+        self.capacity = capacity
     }
 
     /// - Parameter clustering: nil for the static row.

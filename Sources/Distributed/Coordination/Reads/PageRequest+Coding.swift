@@ -82,7 +82,7 @@ extension PageRequest {
         }
         self.isDigest = flags & 1 != 0
         self.omitsDeadRows = flags & 32 != 0
-        let partitions = try PageRequest.readPartitions(&reader, isOne: flags & 16 != 0)
+        let partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 16 != 0)
         let slices = try PageRequest.readSlices(&reader)
         let first = flags & 4 != 0 ? try PageRequest.readSlices(&reader) : nil
         var columns: [UInt16]?
@@ -93,7 +93,7 @@ extension PageRequest {
         }
         if flags & 64 != 0 { self.partitionRowLimit = Int(try reader.readUInt32()) }
         for _ in 0..<(flags & 128 == 0 ? 0 : try reader.readUInt16()) {
-            let partition: PartitionRange = try PageRequest.readPartitions(&reader, isOne: true)
+            let partition: PartitionRange = try PageRequest.readPartitions(&reader, isSinglePartition: true)
             further.append(ReadCommand(partitions: partition, slices: try PageRequest.readSlices(&reader)))
         }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a read") }
@@ -113,8 +113,8 @@ extension PageRequest {
         }
     }
 
-    static func readPartitions(_ reader: inout ByteReader, isOne: Bool) throws(DecodingError) -> PartitionRange {
-        if isOne {
+    static func readPartitions(_ reader: inout ByteReader, isSinglePartition: Bool) throws(DecodingError) -> PartitionRange {
+        if isSinglePartition {
             let token = Token(try reader.readInt64())
             return .one(token: token, key: try reader.readArray(Int(try reader.readUInt16())))
         }

@@ -27,7 +27,7 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
     /// Replicas that have not been queried, best first.
     var spare: [Int] = []
     private let time: any TimeSource
-    private var askedNanoseconds: [Int: UInt64] = [:]
+    private var sentAtNanoseconds: [Int: UInt64] = [:]
     /// The latency of each replica that has responded, in nanoseconds.
     private(set) var durations: [(NodeID, UInt64)] = []
     /// Whether a replica knows of a newer placement.
@@ -48,11 +48,11 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
 
     func markQueried(_ position: Int, at now: UInt64) {
         asked |= 1 << UInt64(position)
-        askedNanoseconds[position] = now
+        sentAtNanoseconds[position] = now
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let sentNanoseconds = askedNanoseconds[Int(truncatingIfNeeded: tag)] {
+        if let sentNanoseconds = sentAtNanoseconds[Int(truncatingIfNeeded: tag)] {
             durations.append((node, time.monotonicNanoseconds &- sentNanoseconds))
         }
         do throws(DecodingError) {

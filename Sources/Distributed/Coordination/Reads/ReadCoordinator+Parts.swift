@@ -52,19 +52,19 @@ extension ReadCoordinator {
     ) async -> [ReadPage?]? {
         let members: UInt64 = positions.reduce(0) { $0 | 1 << UInt64($1) }
         let all = ConsistencyRequirement([ConsistencyRequirement.Group(members: members, needed: positions.count)])
-        let gathers: [PageResponseCollector] = parts.map { slices in
+        let collectors: [PageResponseCollector] = parts.map { slices in
             var part: Round = round
             part.request.command.slices = slices
             part.request.rowLimit = Int(UInt32.max)
-            let gather = PageResponseCollector(all, round.plan, needsData: true, host.time)
-            for position in positions { sendRead(position, isDigest: position != positions[0], part, gather) }
-            return gather
+            let collector = PageResponseCollector(all, round.plan, needsData: true, host.time)
+            for position in positions { sendRead(position, isDigest: position != positions[0], part, collector) }
+            return collector
         }
         var agreed: [ReadPage?] = []
-        for gather in gathers {
-            guard case .met = await end(of: gather, round) else { return nil }
-            let data: ReadPage? = gather.pages.values.first { !$0.isDigest }
-            let isEqual: Bool = gather.pages.values.allSatisfy { $0.covered == nil && $0.digest == data?.digest }
+        for collector in collectors {
+            guard case .met = await end(of: collector, round) else { return nil }
+            let data: ReadPage? = collector.pages.values.first { !$0.isDigest }
+            let isEqual: Bool = collector.pages.values.allSatisfy { $0.covered == nil && $0.digest == data?.digest }
             agreed.append(isEqual ? data : nil)
         }
         return agreed

@@ -169,24 +169,24 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
         let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
-        let gather = PageResponseCollector(rule, plan, needsData: true, host.time)
-        gather.spare = order.filter { !chosen.contains($0) }
-        for (index, position) in chosen.enumerated() { sendRead(position, isDigest: index > 0, round, gather) }
-        gather.replicaFailed = { [unowned self, unowned gather] in
-            self.querySpare(isDigest: gather.hasData, isRetry: false, round, gather)
+        let collector = PageResponseCollector(rule, plan, needsData: true, host.time)
+        collector.spare = order.filter { !chosen.contains($0) }
+        for (index, position) in chosen.enumerated() { sendRead(position, isDigest: index > 0, round, collector) }
+        collector.replicaFailed = { [unowned self, unowned collector] in
+            self.querySpare(isDigest: collector.hasData, isRetry: false, round, collector)
         }
         let speculation: (any LoopTimer)? = speculate(policy, round.request.table, level) { [unowned self] in
-            self.querySpare(isDigest: false, isRetry: true, round, gather)
+            self.querySpare(isDigest: false, isRetry: true, round, collector)
         }
         let start: UInt64 = host.time.monotonicNanoseconds
-        let end: PageOutcome = await self.end(of: gather, round)
+        let end: PageOutcome = await self.end(of: collector, round)
         speculation?.cancel()
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
         if case .met = end { latencies[round.request.table, default: LatencyEstimate()].add(now &- start) }
-        for (answerer, nanoseconds) in gather.durations { scores.recordLatency(answerer, after: nanoseconds) }
-        try check(end, gather, level)
-        return try await resolveDigests(gather, round, policy, alive)
+        for (answerer, nanoseconds) in collector.durations { scores.recordLatency(answerer, after: nanoseconds) }
+        try check(end, collector, level)
+        return try await resolveDigests(collector, round, policy, alive)
     }
 
     /// Some replicas could not apply a read repair, for example with a full disk. They do not count toward the level.
@@ -199,12 +199,12 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     /// Waits for the responses until the request times out. A read from the local disk has no other deadline.
-    func end(of gather: PageResponseCollector, _ round: Round) async -> PageOutcome {
+    func end(of collector: PageResponseCollector, _ round: Round) async -> PageOutcome {
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
-            gather.finish(.timedOut)
+            collector.finish(.timedOut)
         }
         defer { timer.cancel() }
-        return await gather.wait()
+        return await collector.wait()
     }
 
     /// The parameters shared by all requests for one page. `Sendable` is unchecked because the plan stays on the loop.
@@ -249,86 +249,86 @@ package final class ReadCoordinator: @unchecked Sendable {
         return loop.schedule(after: .nanoseconds(Int64(clamping: delay)), body)
     }
 
-    private func querySpare(isDigest: Bool, isRetry: Bool, _ round: Round, _ gather: PageResponseCollector) {
-        let known: UInt64 = isRetry ? gather.responded : gather.possible
-        guard gather.end == nil, let position = gather.rule.takeSpare(from: &gather.spare, expected: known)
+    private func querySpare(isDigest: Bool, isRetry: Bool, _ round: Round, _ collector: PageResponseCollector) {
+        let known: UInt64 = isRetry ? collector.responded : collector.possible
+        guard collector.end == nil, let position = collector.rule.takeSpare(from: &collector.spare, expected: known)
         else { return }
         if isRetry { speculationCounts[round.request.table, default: 0] += 1 }
         if isRetry, let trace = round.trace {
             trace.add("speculating read retry on \(view.messages.traceText(of: round.plan.set.node(at: position)))")
         }
-        sendRead(position, isDigest: isDigest, round, gather)
-        if !gather.rule.isMet(by: gather.possible) { querySpare(isDigest: true, isRetry: false, round, gather) }
+        sendRead(position, isDigest: isDigest, round, collector)
+        if !collector.rule.isMet(by: collector.possible) { querySpare(isDigest: true, isRetry: false, round, collector) }
     }
 
-    func sendRead(_ position: Int, isDigest: Bool, _ round: Round, _ gather: PageResponseCollector) {
-        gather.markQueried(position, at: host.time.monotonicNanoseconds)
+    func sendRead(_ position: Int, isDigest: Bool, _ round: Round, _ collector: PageResponseCollector) {
+        collector.markQueried(position, at: host.time.monotonicNanoseconds)
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
         let kind: String = isDigest ? "digest" : "data"
         guard target != view.local else {
             round.trace?.add("reading \(kind) locally")
-            return readLocally(request, position, round, gather)
+            return readLocally(request, position, round, collector)
         }
         round.trace?.add("reading \(kind) from \(view.messages.traceText(of: target))")
         var lane: Lane = .bulk
         if case .one = request.command.partitions { lane = .data }
         let link: PeerLink = view.messages.link(to: target, lane: lane)
         let outcome: SendOutcome = link.begin(
-            .readRange, for: gather, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
+            .readRange, for: collector, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
             placement: round.plan.placement, trace: round.trace)
         guard outcome == .ready else {
             // Defer the failure, because the gather's own `fail` may have made this call.
-            loop.execute { gather.fail(position, .nodeDown) }
+            loop.execute { collector.fail(position, .nodeDown) }
             return
         }
         request.write(to: &link.output)
         link.end()
     }
 
-    private func readLocally(_ request: PageRequest, _ position: Int, _ round: Round, _ gather: PageResponseCollector) {
+    private func readLocally(_ request: PageRequest, _ position: Int, _ round: Round, _ collector: PageResponseCollector) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = round.trace
         host.background.run("read as a replica", on: loop) {
             do {
-                gather.receive(position, try await node.page(request, trace))
+                collector.receive(position, try await node.page(request, trace))
             } catch {
-                gather.fail(position, ReplicaError.reason(error))
+                collector.fail(position, ReplicaError.reason(error))
             }
         }
     }
 
-    private func check(_ end: PageOutcome, _ gather: PageResponseCollector, _ level: Consistency) throws {
-        let received: Int = gather.rule.received(gather.responded)
+    private func check(_ end: PageOutcome, _ collector: PageResponseCollector, _ level: Consistency) throws {
+        let received: Int = collector.rule.received(collector.responded)
         switch end {
         case .met: return
-        case .failed where gather.isStale:
+        case .failed where collector.isStale:
             throw StalePlan(
                 failure: .readTimedOut(
-                    level, received: received, required: gather.rule.needed, hasData: gather.hasData))
+                    level, received: received, required: collector.rule.needed, hasData: collector.hasData))
         case .timedOut,
-            .failed where gather.failures.isSilence:
+            .failed where collector.failures.areAllUnresponsive:
             throw CoordinationFailure.readTimedOut(
-                level, received: received, required: gather.rule.needed, hasData: gather.hasData)
+                level, received: received, required: collector.rule.needed, hasData: collector.hasData)
         case .failed:
             throw CoordinationFailure.readFailed(
-                level, received: received, required: gather.rule.needed, hasData: gather.hasData,
-                failures: gather.failures)
+                level, received: received, required: collector.rule.needed, hasData: collector.hasData,
+                failures: collector.failures)
         }
     }
 
     // MARK: Digest mismatches
 
     private func resolveDigests(
-        _ gather: PageResponseCollector, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
+        _ collector: PageResponseCollector, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
-        let answers: [(position: Int, page: ReadPage)] = gather.pages.sorted { $0.key < $1.key }.map {
+        let answers: [(position: Int, page: ReadPage)] = collector.pages.sorted { $0.key < $1.key }.map {
             ($0.key, $0.value)
         }
         guard let data = answers.first(where: { !$0.page.isDigest })?.page else {
             throw CoordinationFailure.readFailed(
-                round.level, received: 0, required: gather.rule.needed, hasData: false, failures: gather.failures)
+                round.level, received: 0, required: collector.rule.needed, hasData: false, failures: collector.failures)
         }
         if answers.allSatisfy({ $0.page.digest == data.digest && $0.page.covered == data.covered }) {
             return MergedPage(pages: [data], covered: data.covered)
@@ -336,13 +336,13 @@ package final class ReadCoordinator: @unchecked Sendable {
         round.trace?.add("Digest mismatch: the replicas returned different data")
         if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
         if round.request.omitsDeadRows {
-            if let page = try await mergeParts(answers, gather.rule, round, policy, alive) { return page }
+            if let page = try await mergeParts(answers, collector.rule, round, policy, alive) { return page }
             var whole: Round = round
             whole.request.omitsDeadRows = false
             let known = answers.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
-            return try await merge(known, gather.rule, whole, policy, alive)
+            return try await merge(known, collector.rule, whole, policy, alive)
         }
-        return try await merge(answers, gather.rule, round, policy, alive)
+        return try await merge(answers, collector.rule, round, policy, alive)
     }
 
     /// Merges the replicas' full data and repairs those that are out of date.
@@ -383,25 +383,25 @@ package final class ReadCoordinator: @unchecked Sendable {
         let all = ConsistencyRequirement([
             ConsistencyRequirement.Group(members: everybody, needed: digestPositions.count)
         ])
-        let gather = PageResponseCollector(all, round.plan, needsData: false, host.time)
-        for position in digestPositions { sendRead(position, isDigest: false, round, gather) }
-        let end: PageOutcome = await self.end(of: gather, round)
+        let collector = PageResponseCollector(all, round.plan, needsData: false, host.time)
+        for position in digestPositions { sendRead(position, isDigest: false, round, collector) }
+        let end: PageOutcome = await self.end(of: collector, round)
         let known: Int = answers.count - digestPositions.count
         switch end {
         case .met: break
         case .timedOut,
-            .failed where gather.isStale || gather.failures.isSilence:
+            .failed where collector.isStale || collector.failures.areAllUnresponsive:
             let timeout: CoordinationFailure = .readTimedOut(
-                round.level, received: min(rule.needed - 1, known + gather.pages.count), required: rule.needed,
+                round.level, received: min(rule.needed - 1, known + collector.pages.count), required: rule.needed,
                 hasData: true)
-            if gather.isStale { throw StalePlan(failure: timeout) }
+            if collector.isStale { throw StalePlan(failure: timeout) }
             throw timeout
         case .failed:
             throw CoordinationFailure.readFailed(
-                round.level, received: min(rule.needed - 1, known + gather.pages.count), required: rule.needed,
-                hasData: true, failures: gather.failures)
+                round.level, received: min(rule.needed - 1, known + collector.pages.count), required: rule.needed,
+                hasData: true, failures: collector.failures)
         }
-        let late: [(position: Int, page: ReadPage)] = gather.pages.map { ($0.key, $0.value) }
+        let late: [(position: Int, page: ReadPage)] = collector.pages.map { ($0.key, $0.value) }
         return (answers.filter { !$0.page.isDigest } + late).sorted { $0.position < $1.position }
     }
 
@@ -432,25 +432,25 @@ package final class ReadCoordinator: @unchecked Sendable {
         _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
-        let gather = ReadRepairCollector()
+        let collector = ReadRepairCollector()
         let span = TruncationSpan(answers.map(\.page.truncation))
         for (answer, mutations) in zip(answers, repairs) {
             let target: NodeID = round.plan.set.node(at: answer.position)
             for mutation in mutations {
-                send(ReadRepair(span, mutation), to: target, at: answer.position, round, gather)
+                send(ReadRepair(span, mutation), to: target, at: answer.position, round, collector)
             }
         }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
             // A write to the local disk has no other deadline.
-            gather.finish(false)
+            collector.finish(false)
         }
         defer { timer.cancel() }
-        guard await gather.allEnded() else {
+        guard await collector.allEnded() else {
             let failure = CoordinationFailure.readTimedOut(
                 round.level, received: max(0, rule.needed - 1), required: rule.needed, hasData: true)
-            guard gather.refusing != 0 else { throw failure }
+            guard collector.refusing != 0 else { throw failure }
             throw ReadRepairRejection(
-                positions: gather.refusing, hasEnoughReplicas: rule.shortage(alive: alive & ~gather.refusing) == nil,
+                positions: collector.refusing, hasEnoughReplicas: rule.shortage(alive: alive & ~collector.refusing) == nil,
                 failure: failure)
         }
     }
@@ -459,34 +459,34 @@ package final class ReadCoordinator: @unchecked Sendable {
     private func notifyOfTruncation(
         _ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round
     ) {
-        let gather = ReadRepairCollector()
+        let collector = ReadRepairCollector()
         for answer in answers where answer.page.truncation < span.newest {
             let target: NodeID = round.plan.set.node(at: answer.position)
-            send(ReadRepair(span, round.request.table.bytes), to: target, at: answer.position, round, gather)
+            send(ReadRepair(span, round.request.table.bytes), to: target, at: answer.position, round, collector)
         }
     }
 
     private func send(
-        _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ gather: ReadRepairCollector
+        _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ collector: ReadRepairCollector
     ) {
-        gather.begin()
-        guard host.time.wallSeconds <= round.repairDeadlineSeconds else { return gather.end(isDone: false) }
+        collector.begin()
+        guard host.time.wallSeconds <= round.repairDeadlineSeconds else { return collector.end(isDone: false) }
         guard target != view.local else {
             let node: NodeReplica = self.node
             let trace: RequestTrace? = round.trace
             host.background.run("repair as a replica", on: loop) {
                 do {
                     try await node.repair(repair, trace)
-                    gather.end(isDone: true)
-                } catch { gather.refuse(position) }
+                    collector.end(isDone: true)
+                } catch { collector.refuse(position) }
             }
             return
         }
         let link: PeerLink = view.messages.link(to: target, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .readRepair, for: gather, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
+            .readRepair, for: collector, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
             placement: round.plan.placement, trace: round.trace)
-        guard outcome == .ready else { return gather.refuse(position) }
+        guard outcome == .ready else { return collector.refuse(position) }
         repair.write(to: &link.output)
         link.end()
     }

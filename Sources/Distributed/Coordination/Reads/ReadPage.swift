@@ -126,16 +126,16 @@ package struct ReadPage: Sendable, Hashable {
     }
 
     package func write(to writer: inout ByteWriter) {
-        let leavesOut: Bool = omitted != OmittedRows()
+        let hasOmissions: Bool = omitted != OmittedRows()
         writer.write(
             UInt8(covered == nil ? 1 : 0) | UInt8(isDigest ? 2 : 0) | UInt8(truncation == 0 ? 0 : 4)
-                | UInt8(leavesOut ? 8 : 0))
+                | UInt8(hasOmissions ? 8 : 0))
         writer.write(UInt32(clamping: liveRowCount))
         writer.write(UInt32(clamping: tombstoneCount))
         writer.write(digest.low)
         writer.write(digest.high)
         if truncation != 0 { writer.write(truncation) }
-        if leavesOut {
+        if hasOmissions {
             writer.write(UInt32(clamping: omitted.tombstoneCount))
             writer.write(UInt16(clamping: omitted.edges.count))
             for edge in omitted.edges {

@@ -14,10 +14,10 @@ package struct ReplicaScores: Sendable {
 
     /// Records the latency of a response.
     package mutating func recordLatency(_ node: NodeID, after nanoseconds: UInt64) {
-        let taken = Int64(clamping: nanoseconds)
+        let latency = Int64(clamping: nanoseconds)
         let (index, isKnown): (Int, Bool) = search(of: node)
-        guard isKnown else { return averages.insert((node, taken), at: index) }
-        averages[index].nanoseconds += (taken - averages[index].nanoseconds) / ReplicaScores.weight
+        guard isKnown else { return averages.insert((node, latency), at: index) }
+        averages[index].nanoseconds += (latency - averages[index].nanoseconds) / ReplicaScores.weight
     }
 
     /// Returns a replica's average latency in nanoseconds, or 0 if it has no samples.

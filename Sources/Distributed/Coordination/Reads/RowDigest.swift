@@ -24,8 +24,8 @@ public struct RowDigest: Hashable, Sendable {
     /// - Parameter bytes: exactly 16 bytes.
     @inline(__always)
     init(_ bytes: RawSpan) {
-        let said: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
-        self.init(low: UInt64(bigEndian: said.0), high: UInt64(bigEndian: said.1))
+        let halves: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
+        self.init(low: UInt64(bigEndian: halves.0), high: UInt64(bigEndian: halves.1))
     }
 
     /// Whether `bytes` encode this digest.
@@ -91,16 +91,16 @@ public struct RowDigest: Hashable, Sendable {
         room.put(UInt8(0xFE))
         room.put(row.timestamp)
         room.put(Int64.max)
-        var (place, liveCount): (Int, Int) = (0, 0)
+        var (columnIndex, liveCount): (Int, Int) = (0, 0)
         while row.next() {
-            while place < frame.columns.count, Int(frame.columns[place]) < row.column { place &+= 1 }
-            guard place < frame.columns.count, Int(frame.columns[place]) == row.column else { continue }
-            room.put(frame.columns[place])
+            while columnIndex < frame.columns.count, Int(frame.columns[columnIndex]) < row.column { columnIndex &+= 1 }
+            guard columnIndex < frame.columns.count, Int(frame.columns[columnIndex]) == row.column else { continue }
+            room.put(frame.columns[columnIndex])
             room.put(UInt8(1))
             room.put(row.timestamp)
             room.put(UInt32(truncatingIfNeeded: row.valueByteCount))
             room.put(row.value, count: row.valueByteCount)
-            (place, liveCount) = (place &+ 1, liveCount &+ 1)
+            (columnIndex, liveCount) = (columnIndex &+ 1, liveCount &+ 1)
         }
         guard row.isAtEnd else { return nil }
         room.put(UInt8(0xFD))
@@ -125,14 +125,14 @@ public struct RowDigest: Hashable, Sendable {
             }
         }
         let hasLiveMarker: Bool = isAlive
-        var place = 0
+        var columnIndex = 0
         var liveCount = 0
         while let cell = try reader.next() {
             let isLive: Bool = cell.isLive(at: frame.nowSeconds)
             // Unselected columns can keep a row alive.
             if isLive { isAlive = true }
-            while place < frame.columns.count, frame.columns[place] < cell.column { place &+= 1 }
-            guard place < frame.columns.count, frame.columns[place] == cell.column else { continue }
+            while columnIndex < frame.columns.count, frame.columns[columnIndex] < cell.column { columnIndex &+= 1 }
+            guard columnIndex < frame.columns.count, frame.columns[columnIndex] == cell.column else { continue }
             if !isLive, cell.seconds < frame.graceStart { continue }
             scratch.write(cell.column)
             scratch.write(UInt8(isLive ? 1 : 0))

@@ -54,7 +54,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var isActive = false
     var speculation: SpeculativeRetry = .never
     /// When to send a speculative retry; 0 if not yet computed, `.max` for never.
-    var speculatesAt: UInt64 = .max
+    var speculatesAtNanoseconds: UInt64 = .max
 
     static let keptByteCount = 64 << 10
 

@@ -54,7 +54,7 @@ public final class RowReads: @unchecked Sendable {
     /// Takes a read from the pool, or returns nil if too many are in flight. The caller must start it or give it back.
     public func take() -> RowRead? {
         guard pool.usedCount < RowReads.activeLimit else { return nil }
-        let read: RowRead = pool.take { RowRead(self) }
+        let read: RowRead = pool.acquire { RowRead(self) }
         if !isTrimming, pool.isLarge { startTrimming() }
         return read
     }
@@ -98,7 +98,7 @@ public final class RowReads: @unchecked Sendable {
     ///   - position: the commit log position of the row's last write. The log must not have failed before it.
     ///   - alive: the replicas that are up.
     public func begin(
-        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
+        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
         position: LogPosition,
         key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame, alive: UInt64, observer: any RowReadObserver, tag: UInt64
@@ -110,78 +110,78 @@ public final class RowReads: @unchecked Sendable {
             read.digest = try RowDigest(nil, shadow: shadow, frame, scratch: &scratch)
         }
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame,
+            table: parameters.table, token: parameters.token, key: key, clustering: clustering, frame,
             to: &read.replicaRequest)
         read.isPageWhole = nil
-        compare(read, question, plan, position, alive, observer, tag)
+        compare(read, parameters, plan, position, alive, observer, tag)
     }
 
     /// Requests digests to compare with a local page of one partition.
     ///
     /// - Parameter page: this node's response to `request`, which is a digest request.
     package func begin(
-        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
+        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
         position: LogPosition,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
         request.write(to: &read.replicaRequest)
         read.digest = RowDigest(low: page.digest.low, high: page.digest.high)
         read.isPageWhole = page.covered == nil
-        compare(read, question, plan, position, alive, observer, tag)
+        compare(read, parameters, plan, position, alive, observer, tag)
     }
 
     /// Requests a row from the best replica and digests from others. The observer later encodes the reply.
     package func fetch(
-        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
+        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
         RowRequest.write(
-            table: question.table, token: question.token, key: key, clustering: clustering, frame,
+            table: parameters.table, token: parameters.token, key: key, clustering: clustering, frame,
             to: &read.replicaRequest)
         read.replicaRequest.write(RowRequest.wantsRow)
         read.isPageWhole = nil
-        start(read, plan, question.group, observer, tag)
-        query(read, question, plan, count: question.group.needed, alive)
+        start(read, plan, parameters.group, observer, tag)
+        query(read, parameters, plan, count: parameters.group.needed, alive)
     }
 
     /// Requests a page of one partition from the best replica, and digests from others.
     package func fetch(
-        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
+        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
         observer: any RowReadObserver,
         tag: UInt64
     ) {
         request.write(to: &read.replicaRequest)
         read.isPageWhole = true
-        start(read, plan, question.group, observer, tag)
-        query(read, question, plan, count: question.group.needed, alive)
+        start(read, plan, parameters.group, observer, tag)
+        query(read, parameters, plan, count: parameters.group.needed, alive)
     }
 
     @inline(__always)
     private func compare(
-        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
+        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
         _ observer: any RowReadObserver, _ tag: UInt64
     ) {
-        start(read, plan, question.group, observer, tag)
+        start(read, plan, parameters.group, observer, tag)
         if !awaitsLog(read, position, at: plan.localPosition) { read.agreed = read.asked }
-        query(read, question, plan, count: question.group.needed &- 1, alive)
+        query(read, parameters, plan, count: parameters.group.needed &- 1, alive)
     }
 
     /// Queries the best `count` peers.
     @inline(__always)
-    private func query(_ read: RowRead, _ question: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
+    private func query(_ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
         loop.mustBeCurrent()
-        read.table = question.table
-        read.kind = 2 &* question.slot &+ (read.isPageWhole == nil ? 0 : 1)
+        read.table = parameters.table
+        read.kind = 2 &* parameters.slot &+ (read.isPageWhole == nil ? 0 : 1)
         while latencies.count <= read.kind { latencies.append(LatencyEstimate()) }
-        read.speculation = question.speculation
-        if case .never = question.speculation {} else { read.speculatesAt = 0 }
+        read.speculation = parameters.speculation
+        if case .never = parameters.speculation {} else { read.speculatesAtNanoseconds = 0 }
         var missing: Int = count
         while missing > 0, read.isActive, let next = bestReplica(read, plan, alive, now: read.startedNanoseconds) {
-            query(read, plan, next, question.timeoutMilliseconds, isLate: false)
+            query(read, plan, next, parameters.timeoutMilliseconds, isLate: false)
             missing &-= 1
         }
-        if !isSweeping, read.isActive, read.speculatesAt == 0 { startSweep() }
+        if !isSweeping, read.isActive, read.speculatesAtNanoseconds == 0 { startSweep() }
     }
 
     /// Waits until a purely local read is durable. The reply is already encoded; the observer is notified later.
@@ -211,13 +211,13 @@ public final class RowReads: @unchecked Sendable {
         read.generation &+= 1
         read.startedNanoseconds = view.messages.now
         read.isActive = true
-        read.speculatesAt = .max
+        read.speculatesAtNanoseconds = .max
     }
 
     /// Returns whether the local result has to wait for the commit log before it counts.
     @inline(__always)
-    private func awaitsLog(_ read: RowRead, _ position: LogPosition, at place: Int) -> Bool {
-        replica.wait(for: position, read, tag: read.generation << 6 | UInt64(place))
+    private func awaitsLog(_ read: RowRead, _ position: LogPosition, at replicaIndex: Int) -> Bool {
+        replica.wait(for: position, read, tag: read.generation << 6 | UInt64(replicaIndex))
     }
 
     /// Returns the replica to query next. Reads that arrived together share the choice, as no scores change in between.
@@ -313,28 +313,28 @@ public final class RowReads: @unchecked Sendable {
     /// Sends a speculative retry for each read that is overdue. Returns whether any read may still need one.
     private func speculate() -> Bool {
         let now: UInt64 = time.monotonicNanoseconds
-        var isSomeLeft = false
+        var hasRemaining = false
         // Sending never finishes a read synchronously, so the pool's order is stable during this loop.
-        for read in pool.inUse where read.isActive && read.speculatesAt != .max {
-            if read.speculatesAt == 0 {
+        for read in pool.inUse where read.isActive && read.speculatesAtNanoseconds != .max {
+            if read.speculatesAtNanoseconds == 0 {
                 // There is no delay estimate yet; check again at the next sweep.
                 guard let delay = read.speculation.delay(&latencies[read.kind]) else {
-                    isSomeLeft = true
+                    hasRemaining = true
                     continue
                 }
-                read.speculatesAt = read.startedNanoseconds &+ min(delay, .max / 2)
+                read.speculatesAtNanoseconds = read.startedNanoseconds &+ min(delay, .max / 2)
             }
-            guard now > read.speculatesAt, let plan = read.plan else {
-                isSomeLeft = true
+            guard now > read.speculatesAtNanoseconds, let plan = read.plan else {
+                hasRemaining = true
                 continue
             }
-            read.speculatesAt = .max
+            read.speculatesAtNanoseconds = .max
             if let next = bestReplica(read, plan, plan.alive(view.liveness), now: now) {
                 speculationCounts[read.table, default: 0] += 1
                 query(read, plan, next, RowReads.speculationTimeout, isLate: true)
             }
         }
-        return isSomeLeft
+        return hasRemaining
     }
 
     private func startTrimming() {

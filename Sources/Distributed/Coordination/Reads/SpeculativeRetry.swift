@@ -11,33 +11,33 @@ public enum SpeculativeRetry: Sendable, Hashable {
     /// Parses Cassandra's syntax: `99p`, `99PERCENTILE`, `50ms`, `MIN(99p,50ms)`, `ALWAYS`, `NEVER`. The schema has
     /// already validated the text; anything else is treated as the default, `99p`.
     package init(_ text: String) {
-        let word: String = text.uppercased().filter { $0 != " " }
-        switch word {
+        let normalized: String = text.uppercased().filter { $0 != " " }
+        switch normalized {
         case "ALWAYS": self = .always
         case "NEVER", "NONE": self = .never
-        default: self = SpeculativeRetry.composed(word) ?? SpeculativeRetry.simple(word) ?? .percentile(99)
+        default: self = SpeculativeRetry.composed(normalized) ?? SpeculativeRetry.simple(normalized) ?? .percentile(99)
         }
     }
 
-    private static func composed(_ word: String) -> SpeculativeRetry? {
-        guard word.hasSuffix(")"), let open = word.firstIndex(of: "(") else { return nil }
-        let inside: Substring = word[word.index(after: open)...].dropLast()
+    private static func composed(_ normalized: String) -> SpeculativeRetry? {
+        guard normalized.hasSuffix(")"), let open = normalized.firstIndex(of: "(") else { return nil }
+        let inside: Substring = normalized[normalized.index(after: open)...].dropLast()
         let parts: [Substring] = inside.split(separator: ",")
         guard parts.count == 2, let first = simple(String(parts[0])), let second = simple(String(parts[1])) else {
             return nil
         }
-        switch word[..<open] {
+        switch normalized[..<open] {
         case "MIN": return .earlier(first, second)
         case "MAX": return .later(first, second)
         default: return nil
         }
     }
 
-    private static func simple(_ word: String) -> SpeculativeRetry? {
-        for ending in ["PERCENTILE", "P"] where word.hasSuffix(ending) {
-            return Double(word.dropLast(ending.count)).map(SpeculativeRetry.percentile)
+    private static func simple(_ normalized: String) -> SpeculativeRetry? {
+        for ending in ["PERCENTILE", "P"] where normalized.hasSuffix(ending) {
+            return Double(normalized.dropLast(ending.count)).map(SpeculativeRetry.percentile)
         }
-        return word.hasSuffix("MS") ? Double(word.dropLast(2)).map(SpeculativeRetry.milliseconds) : nil
+        return normalized.hasSuffix("MS") ? Double(normalized.dropLast(2)).map(SpeculativeRetry.milliseconds) : nil
     }
 
     /// The delay in nanoseconds until there are enough latency samples.

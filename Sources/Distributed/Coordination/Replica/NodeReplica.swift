@@ -56,7 +56,7 @@ package final class NodeReplica: Sendable {
             if try await shard.isForFormerTable(hint) { return }
             try shard.admission.checkBeforeForwarding(hint)
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
-            if !handover.isEmpty, handover[index].hasOutlivedItsChange(hint) {
+            if !handover.isEmpty, handover[index].isFromFinishedRingChange(hint) {
                 shard.missed?.note(hint.mutation.span.bytes)
                 return
             }
@@ -77,7 +77,7 @@ package final class NodeReplica: Sendable {
                 shard.missed?.note(table, token)
             }
             // The partition may have moved while the hint waited.
-            if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].forwardToGainers(hint) }
+            if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].forwardToPendingOwners(hint) }
         }
     }
 
@@ -90,7 +90,7 @@ package final class NodeReplica: Sendable {
 
     /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
     package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
-        if !handover.isEmpty { handover[shard].forwardToGainers(mutation, madeAt: madeAt) }
+        if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, madeAt: madeAt) }
     }
 
     /// Searches an index on all relevant shards.
@@ -101,10 +101,10 @@ package final class NodeReplica: Sendable {
         var found: [IndexedRowKey] = []
         var command: IndexCommand = request.command
         for shard in command.partitions.shards(slices) {
-            let (id, wanted): (UUID, IndexCommand) = (request.table, command)
+            let (id, shardCommand): (UUID, IndexCommand) = (request.table, command)
             let answer: IndexResponse = try await run(on: shard) { replica in
                 do throws(StorageError) {
-                    return try await replica.store.table(id)?.searchIndex(wanted) ?? .tooMany
+                    return try await replica.store.table(id)?.searchIndex(shardCommand) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
             guard case .places(let rowKeys, let isComplete, _) = answer else { return answer }
@@ -121,7 +121,7 @@ package final class NodeReplica: Sendable {
     /// Searches all shards concurrently, for queries whose best matches may be on any shard.
     private func searchAllShards(_ request: IndexSearchRequest) async throws -> IndexResponse {
         let (id, command): (UUID, IndexCommand) = (request.table, request.command)
-        let works: [LoopWork<IndexResponse, any Error>] = command.partitions.shards(slices).map { shard in
+        let tasks: [LoopWork<IndexResponse, any Error>] = command.partitions.shards(slices).map { shard in
             let replica: ReplicaShard = shards[shard]
             return LoopWork("search an index", on: replica.store.loop, of: host) {
                 do throws(StorageError) {
@@ -130,7 +130,7 @@ package final class NodeReplica: Sendable {
             }
         }
         var answers: [IndexResponse] = []
-        for work in works { answers.append(try await work.value()) }
+        for work in tasks { answers.append(try await work.value()) }
         let answer: IndexResponse = IndexResponse(joining: answers)
         guard case .ranked(let rowKeys) = answer else { return answer }
         return .ranked(RankedRowKey.best(rowKeys, limit: command.placeLimit))

@@ -25,7 +25,7 @@ struct RequestPool<Request: PooledRequest> {
     /// Whether the pool has grown beyond `keptCount`.
     var isLarge: Bool { count > Self.keptCount }
 
-    mutating func take(orMake make: () -> Request) -> Request {
+    mutating func acquire(orMake make: () -> Request) -> Request {
         if usedCount == all.count { all.append(make()) }
         let request: Request = all[usedCount]
         request.poolIndex = usedCount

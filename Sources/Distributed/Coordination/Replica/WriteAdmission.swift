@@ -53,7 +53,7 @@ final class WriteAdmission {
         guard mutation.byteCount <= byteLimit else {
             throw .storage(.tooLarge(byteCount: mutation.byteCount, limit: byteLimit))
         }
-        if let epoch = ticket.placementEpoch, !isInForce(epoch, ticket.isSoleReplica) { throw .otherPlacement }
+        if let epoch = ticket.placementEpoch, !isPlacementValid(epoch, ticket.isSoleReplica) { throw .otherPlacement }
         // Storage has a recreated table a moment before the shard has the schema's epoch.
         if let epoch = ticket.schemaEpoch, epoch != schemaEpoch || epoch < table.incarnation {
             guard epoch <= schemaEpoch else { throw .schemaBehind(epoch) }
@@ -68,7 +68,7 @@ final class WriteAdmission {
 
     /// Whether a placement epoch is still valid. The ring barrier waits for writes with several replicas and then
     /// rejects older epochs. It does not see writes to a sole replica, which therefore need the current placement.
-    func isInForce(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
+    func isPlacementValid(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
         isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
     }
 

@@ -20,8 +20,8 @@ package final class MetadataLag: Sendable {
     }
 
     private struct State {
-        var heard: UInt64 = 0
-        var heardAtNanoseconds: UInt64 = 0
+        var peerEpoch: UInt64 = 0
+        var peerEpochSeenAtNanoseconds: UInt64 = 0
         /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
         var learned: UInt64 = 0
         var sinceNanoseconds: UInt64 = 0
@@ -67,11 +67,11 @@ package final class MetadataLag: Sendable {
         let (own, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
         guard epoch > own else { return }
         state.withLock { state in
-            if state.heard <= own || now > state.heardAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
-                (state.heard, state.learned, state.sinceNanoseconds) = (0, own, now)
+            if state.peerEpoch <= own || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
+                (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, own, now)
             }
-            state.heard = max(state.heard, epoch)
-            state.heardAtNanoseconds = now
+            state.peerEpoch = max(state.peerEpoch, epoch)
+            state.peerEpochSeenAtNanoseconds = now
             for fence in fences { fence.isStale.store(true, ordering: .relaxed) }
         }
     }
@@ -114,7 +114,7 @@ package final class MetadataLag: Sendable {
                     try await time.sleep(for: MetadataLag.pollInterval)
                 } catch { return nil }
             case .catchingUp:
-                let epoch: UInt64 = target ?? state.withLock { $0.heard }
+                let epoch: UInt64 = target ?? state.withLock { $0.peerEpoch }
                 target = epoch
                 if await applied.wait(for: epoch, within: MetadataLag.pollInterval, on: loop) { return nil }
             }
@@ -134,13 +134,13 @@ package final class MetadataLag: Sendable {
     private func evaluateStatus() -> LagStatus {
         let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
-            let standing: LagStatus = MetadataLag.evaluateStatus(
+            let lagStatus: LagStatus = MetadataLag.evaluateStatus(
                 &state, learned: learned(), applied: acted, failure: failure, now: time.monotonicNanoseconds)
             for fence in fences {
-                fence.isStale.store(standing != .current, ordering: .relaxed)
+                fence.isStale.store(lagStatus != .current, ordering: .relaxed)
                 fence.awakeUntilNanoseconds.store(state.awakeUntilNanoseconds, ordering: .releasing)
             }
-            return standing
+            return lagStatus
         }
     }
 
@@ -150,10 +150,10 @@ package final class MetadataLag: Sendable {
         notePause(&state, now)
         if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
         let waited: UInt64 = now &- state.sinceNanoseconds
-        let isUnlearned: Bool = state.heard > learned && now <= state.heardAtNanoseconds &+ evidenceNanoseconds
+        let isUnlearned: Bool = state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ evidenceNanoseconds
         if isUnlearned, waited >= catchUpTimeoutNanoseconds || failure != nil {
             let reason =
-                "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.heard), which "
+                "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.peerEpoch), which "
                 + "other nodes have: check its disk space and its connections"
             return .stale(StaleMetadata(reason: reason, affectsAccess: true))
         }
@@ -162,7 +162,7 @@ package final class MetadataLag: Sendable {
             return .stale(StaleMetadata(reason: reason, affectsAccess: false))
         }
         if now < state.resumingUntilNanoseconds { return .resuming }
-        return isUnlearned || state.heard > applied && waited < applyingNanoseconds ? .catchingUp : .current
+        return isUnlearned || state.peerEpoch > applied && waited < applyingNanoseconds ? .catchingUp : .current
     }
 }
 

@@ -183,10 +183,10 @@ package final class NodeCoordination: Sendable {
         BatchVerbs.register(on: parts.messages.shards, batchLog, parts.host)
         truncation.register()
         let view: ClusterView = shards[0].view
-        let succession = HintTransfer(store: parts.hints, missed: parts.missed, node: replica) { node in
+        let transfer = HintTransfer(store: parts.hints, missed: parts.missed, node: replica) { node in
             view.topology.member(node) != nil
         }
-        HintReceiver.register(on: parts.messages, local: parts.local, succession: succession) { _, hint in
+        HintReceiver.register(on: parts.messages, local: parts.local, transfer: transfer) { _, hint in
             try await replica.apply(hint)
         }
         parts.messages.whenBehind { [lag] in lag.observe($0) }

@@ -125,9 +125,9 @@ public final class ReplicaPlan {
     /// Returns what a consistency level requires of reads. Hot: once per request.
     public func readRule(_ level: Consistency) -> ConsistencyRequirement {
         if let known = readRules[Int(level.rawValue)] { return known }
-        let made: ConsistencyRequirement = .reads(level, of: set, counts)
-        readRules[Int(level.rawValue)] = made
-        return made
+        let requirement: ConsistencyRequirement = .reads(level, of: set, counts)
+        readRules[Int(level.rawValue)] = requirement
+        return requirement
     }
 
     /// Returns the group of a single-group read rule, without reference counting. Hot: once per request.
@@ -144,9 +144,9 @@ public final class ReplicaPlan {
         #if PLANTS
         let level: Consistency = InjectedBug.isEnabled(.acknowledgeEarly) ? .one : level
         #endif
-        let made: ConsistencyRequirement = .writes(level, of: set, counts)
-        writeRules[Int(level.rawValue)] = made
-        return made
+        let requirement: ConsistencyRequirement = .writes(level, of: set, counts)
+        writeRules[Int(level.rawValue)] = requirement
+        return requirement
     }
 
     /// Returns the data-lane link to a replica. Hot: once per message.

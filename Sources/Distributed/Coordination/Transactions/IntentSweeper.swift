@@ -6,7 +6,7 @@ import Synchronization
 /// and change feeds would otherwise never see the rest of a transaction, and its intents would expire.
 package final class IntentSweeper: Sendable {
     private struct State {
-        var works: [any BackgroundWork] = []
+        var tasks: [any BackgroundWork] = []
         /// The number of intents that each shard's last sweep failed to resolve.
         var unresolvedCounts: [Int: Int] = [:]
         var timeouts: PaxosTimeouts = PaxosTimeouts()
@@ -41,23 +41,23 @@ package final class IntentSweeper: Sendable {
     /// - Parameter report: called when a shard first has unresolved transactions, or cannot scan for them.
     package func start(report: @escaping @Sendable (any Error) -> Void) {
         let background: any Background = resolver.host.background
-        let works: [any BackgroundWork] = resolver.shards.enumerated().flatMap {
+        let tasks: [any BackgroundWork] = resolver.shards.enumerated().flatMap {
             (index: Int, paxos: PaxosCoordinator) in
             [
-                background.run("find intents", on: paxos.loop) { [self] in await keepScanning(paxos, report) },
-                background.run("resolve intents", on: paxos.loop) { [self] in await keepSweeping(on: index, report) },
+                background.run("find intents", on: paxos.loop) { [self] in await runScanLoop(paxos, report) },
+                background.run("resolve intents", on: paxos.loop) { [self] in await runSweepLoop(on: index, report) },
             ]
         }
-        state.withLock { $0.works = works }
+        state.withLock { $0.tasks = tasks }
     }
 
     package func stop() async {
-        let works: [any BackgroundWork] = state.withLock { $0.works }
-        for work in works { work.cancel() }
-        for work in works { await work.wait() }
+        let tasks: [any BackgroundWork] = state.withLock { $0.tasks }
+        for work in tasks { work.cancel() }
+        for work in tasks { await work.wait() }
     }
 
-    private func keepScanning(_ paxos: PaxosCoordinator, _ report: @Sendable (any Error) -> Void) async {
+    private func runScanLoop(_ paxos: PaxosCoordinator, _ report: @Sendable (any Error) -> Void) async {
         let time: any TimeSource = resolver.host.time
         var (nextScan, scannedEpoch): (UInt64, UInt64) = (0, 0)
         while true {
@@ -77,7 +77,7 @@ package final class IntentSweeper: Sendable {
         }
     }
 
-    private func keepSweeping(on index: Int, _ report: @Sendable (any Error) -> Void) async {
+    private func runSweepLoop(on index: Int, _ report: @Sendable (any Error) -> Void) async {
         let host: Host = resolver.host
         while true {
             // The replicas of an intent should not all begin at once.
@@ -97,13 +97,13 @@ package final class IntentSweeper: Sendable {
         while !left.isEmpty, !Task.isCancelled {
             // Intents of the same transaction share one resolution.
             let since: Int64 = paxos.view.clock.next()
-            let works: [LoopWork<Void, any Error>] = left.prefix(IntentSweeper.concurrency).map { entry in
+            let tasks: [LoopWork<Void, any Error>] = left.prefix(IntentSweeper.concurrency).map { entry in
                 LoopWork("resolve an intent", on: paxos.loop, of: resolver.host) { [self] in
                     try await resolve(entry, since: since, paxos)
                 }
             }
-            left = left.dropFirst(works.count)
-            for work in works {
+            left = left.dropFirst(tasks.count)
+            for work in tasks {
                 do { try await work.value() } catch { failures.append(error) }
             }
         }
@@ -111,7 +111,7 @@ package final class IntentSweeper: Sendable {
     }
 
     private func resolve(_ entry: OpenIntents.Entry, since: Int64, _ paxos: PaxosCoordinator) async throws {
-        if try await paxos.replica.holds(entry) {
+        if try await paxos.replica.hasUnsettledIntent(entry) {
             let timeouts: PaxosTimeouts = state.withLock(\.timeouts)
             _ = try await resolver.resolve(
                 entry.record, since: since, deadline: timeouts.contentionDeadline(resolver.host.time), timeouts, nil)

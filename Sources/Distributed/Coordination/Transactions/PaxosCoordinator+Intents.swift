@@ -64,14 +64,14 @@ extension PaxosCoordinator {
         run.highest = max(run.highest, origin)
         while true {
             let round: PrepareRound = try await prepareUntilPromised(run)
-            let fate: ProposalFate = round.latestCommit.fate(of: origin)
+            let proposalOutcome: ProposalOutcome = round.latestCommit.proposalOutcome(of: origin)
             #if PLANTS
             // Without the lineage, which hides this bug for a few decisions.
-            if InjectedBug.isEnabled(.forgetOutcomeEarly), fate == .decided, round.latestCommit?.origin != origin {
+            if InjectedBug.isEnabled(.forgetOutcomeEarly), proposalOutcome == .decided, round.latestCommit?.origin != origin {
                 return .absent(isCertain: true)
             }
             #endif
-            if fate == .decided, let last = round.latestCommit,
+            if proposalOutcome == .decided, let last = round.latestCommit,
                 last.origin != origin || run.rule.isMet(by: round.holders(of: last))
             {
                 return .recorded
@@ -83,9 +83,9 @@ extension PaxosCoordinator {
                 ?? PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: [])
             guard try await propose(value, round, run).isChosen else { continue }
             // The last decision was attached to the proposal, so a quorum has recorded it.
-            if fate == .decided { return .recorded }
+            if proposalOutcome == .decided { return .recorded }
             if isOwn { return isAborted ? .discarded : .chosen(value) }
-            return .absent(isCertain: fate == .undecided)
+            return .absent(isCertain: proposalOutcome == .undecided)
         }
     }
 }

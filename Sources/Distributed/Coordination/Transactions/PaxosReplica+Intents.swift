@@ -3,7 +3,7 @@ import Environment
 import Primitives
 import Storage
 
-/// The intents that one shard stores and has not seen settled, by their origins.
+/// A shard's unsettled intents, keyed by original ballot.
 struct OpenIntents {
     struct Entry: Sendable {
         let origin: Ballot
@@ -14,7 +14,7 @@ struct OpenIntents {
 
     private var entries: [Ballot: Entry] = [:]
 
-    /// Further ones are left to the next scan of the Paxos table.
+    /// The maximum number of tracked intents. The next scan of the Paxos table finds the rest.
     private static let limit: Int = 65_536
 
     mutating func add(_ intent: PaxosProposal, at nanoseconds: UInt64) {
@@ -34,17 +34,17 @@ struct OpenIntents {
 
 /// A replica's bookkeeping for `IntentSweeper`.
 extension PaxosReplica {
-    func watch(_ value: PaxosProposal?) {
+    func trackIntent(_ value: PaxosProposal?) {
         guard let value, value.transaction != nil else { return }
         openIntents.add(value, at: shard.host.time.monotonicNanoseconds)
     }
 
-    func noteSettlement(_ message: PaxosCommitMessage) {
+    func recordSettlement(_ message: PaxosCommitMessage) {
         let origin: Ballot = message.decision.origin
         openIntents.remove(origin)
-        guard let store = shard.store.table(table.id), let target = shard.store.table(message.table) else { return }
+        guard let store = shard.store.table(table.id), let baseStore = shard.store.table(message.table) else { return }
         let lifetime: PaxosTable.Lifetime = PaxosTable.Lifetime(
-            now: shard.trustedSeconds, graceSeconds: Int(target.definition.options.gcGraceSeconds))
+            now: shard.trustedSeconds, graceSeconds: Int(baseStore.definition.options.gcGraceSeconds))
         guard let clustering = try? clustering(of: message.table) else { return }
         let mutation: [UInt8] = table.mutation(in: clustering, key: message.key, settling: origin, lifetime)
         if (try? shard.write(mutation.span.bytes, to: store, WriteTicket(.paxos))) != nil { return }
@@ -55,13 +55,13 @@ extension PaxosReplica {
     }
 
     /// Whether this node is still a replica of an intent, and stores it without a settlement.
-    func holds(_ entry: OpenIntents.Entry) async throws(ReplicaError) -> Bool {
-        guard let own = entry.record.participants.first(where: { $0.origin == entry.origin }) else { return false }
+    func hasUnsettledIntent(_ entry: OpenIntents.Entry) async throws(ReplicaError) -> Bool {
+        guard let participant = entry.record.participants.first(where: { $0.origin == entry.origin }) else { return false }
         try await shard.waitForSchema(entry.record.schemaEpoch)
-        guard shard.store.table(own.table) != nil, placement?.plan(of: own.table, own.token)?.localPosition != -1 else {
+        guard shard.store.table(participant.table) != nil, placement?.plan(of: participant.table, participant.token)?.localPosition != -1 else {
             return false
         }
-        let state: PaxosState = try await read(own.table, own.key, own.token).state
+        let state: PaxosState = try await read(participant.table, participant.key, participant.token).state
         return [state.accepted, state.committed].contains { $0?.origin == entry.origin && $0?.transaction != nil }
     }
 
@@ -81,8 +81,8 @@ extension PaxosReplica {
             case .row:
                 let row: RawSpan = unsafe RawSpan(_unsafeBytes: cursor.row)
                 let state: PaxosState = try table.read(row, now: shard.trustedSeconds).state
-                watch(state.accepted)
-                watch(state.committed)
+                trackIntent(state.accepted)
+                trackIntent(state.committed)
             }
         }
     }

@@ -37,7 +37,7 @@ package final class TransactionCoordinator: Sendable {
     ) async throws -> Value {
         let tokens: [Token] = Set(request.partitions.map(\.token)).sorted()
         let since: Int64 =
-            seniority.withLock { $0.take(for: tokens, now: host.time.monotonicNanoseconds) }
+            seniority.withLock { $0.removeOldest(for: tokens, now: host.time.monotonicNanoseconds) }
             ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
@@ -54,12 +54,12 @@ package final class TransactionCoordinator: Sendable {
             try await lock(parts)
             return try await execute(parts, request, since: since, body)
         } catch let failure as CoordinationFailure {
-            await keepAge(since, of: parts, for: tokens)
+            await recordSeniority(since, of: parts, for: tokens)
             throw failure
         }
     }
 
-    private func keepAge(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
+    private func recordSeniority(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
         for part in parts where await resolver.shard(of: part.token).loop.value({ part.hasYielded }) {
             return seniority.withLock { $0.keep(since, for: tokens, now: host.time.monotonicNanoseconds) }
         }

@@ -110,10 +110,10 @@ final class TransactionPart: @unchecked Sendable {
         guard let value = promised.unfinished else { return try await !paxos.settleLastDecision(promised, run) }
         if let record = value.transaction {
             try await paxos.resolve(record, of: value, run)
-        } else if case let again = value.proposed(with: promised.ballot),
-            try await paxos.propose(again, promised, run).isChosen
+        } else if case let reproposal = value.proposed(with: promised.ballot),
+            try await paxos.propose(reproposal, promised, run).isChosen
         {
-            await paxos.commitInBackground(again, run)
+            await paxos.commitInBackground(reproposal, run)
         }
         return false
     }

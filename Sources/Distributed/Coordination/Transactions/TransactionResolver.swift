@@ -53,7 +53,7 @@ final class TransactionResolver: Sendable {
         _ body: @escaping @Sendable (Element, PaxosCoordinator) async throws -> Value
     ) async throws -> [Value] {
         var mayRunHere: Bool = true
-        let works: [LoopWork<Value, any Error>?] = elements.map { (element: Element) in
+        let tasks: [LoopWork<Value, any Error>?] = elements.map { (element: Element) in
             let paxos: PaxosCoordinator = shard(of: token(element))
             guard mayRunHere, paxos.loop.isCurrent else {
                 return LoopWork("part of a transaction", on: paxos.loop, of: host) { try await body(element, paxos) }
@@ -62,13 +62,13 @@ final class TransactionResolver: Sendable {
             return nil
         }
         var (values, failure): ([Value?], (any Error)?) = (Array(repeating: nil, count: elements.count), nil)
-        for index in works.indices where works[index] == nil {
+        for index in tasks.indices where tasks[index] == nil {
             do {
                 values[index] = try await body(elements[index], shard(of: token(elements[index])))
             } catch { failure = failure ?? error }
         }
-        for index in works.indices {
-            guard let work = works[index] else { continue }
+        for index in tasks.indices {
+            guard let work = tasks[index] else { continue }
             do { values[index] = try await work.value() } catch { failure = failure ?? error }
         }
         if let failure { throw failure }
@@ -84,16 +84,16 @@ final class TransactionResolver: Sendable {
         _ record: TransactionRecord, since: Int64, deadline: UInt64, _ timeouts: PaxosTimeouts, _ trace: RequestTrace?
     ) async throws -> [IntentFinding] {
         // All parts of one request may meet the same transaction, and their ballots would overtake each other.
-        let errand: ResolutionKey = ResolutionKey(origin: record.participants.first?.origin, since: since)
+        let resolutionKey: ResolutionKey = ResolutionKey(origin: record.participants.first?.origin, since: since)
         let loop: any Loop = currentLoop
-        let work: LoopWork<[IntentFinding], any Error> = running.withLock { works in
+        let work: LoopWork<[IntentFinding], any Error> = running.withLock { tasks in
             let work: LoopWork<[IntentFinding], any Error> =
-                works[errand]
+                tasks[resolutionKey]
                 ?? LoopWork("resolve a transaction", on: loop, of: host) { [self] in
-                    defer { running.withLock { $0[errand] = nil } }
+                    defer { running.withLock { $0[resolutionKey] = nil } }
                     return try await execute(record, since: since, deadline: deadline, timeouts, trace)
                 }
-            works[errand] = work
+            tasks[resolutionKey] = work
             return work
         }
         return try await work.value()

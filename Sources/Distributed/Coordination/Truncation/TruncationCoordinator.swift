@@ -55,7 +55,7 @@ package final class TruncationCoordinator: Sendable {
     private let liveness: Liveness
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
-    private let beginning: Hook<@Sendable (UUID) async -> Void> = Hook()
+    private let willEmpty: Hook<@Sendable (UUID) async -> Void> = Hook()
     private let pausing: Hook<WritePause> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
@@ -106,7 +106,7 @@ package final class TruncationCoordinator: Sendable {
     }
 
     /// Sets what runs before this node's part of each truncation. Called once, at start.
-    package func beforeEmptying(_ body: @escaping @Sendable (UUID) async -> Void) { beginning.set(body) }
+    package func beforeEmptying(_ body: @escaping @Sendable (UUID) async -> Void) { willEmpty.set(body) }
 
     /// Sets what runs before each truncation that this node coordinates. Called once, at start.
     package func pauseWrites(with body: @escaping WritePause) { pausing.set(body) }
@@ -270,11 +270,11 @@ package final class TruncationCoordinator: Sendable {
 
     /// Performs this node's part of a truncation. On loop 0.
     private func truncateLocally(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
-        await beginning.function?(table)
+        await willEmpty.function?(table)
         if let known = try await emptyLocalTable(table, stamp) { return known }
-        guard let tell = emptied.function else { return nil }
+        guard let notify = emptied.function else { return nil }
         do {
-            try await tell(table)
+            try await notify(table)
         } catch { throw .notificationFailed("\(error)") }
         return nil
     }

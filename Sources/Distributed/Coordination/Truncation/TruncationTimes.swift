@@ -20,14 +20,14 @@ package final class TruncationTimes: Sendable {
         var microseconds: Int64 = .min
         var begun: Int64 = 0
         var finished: Int64 = 0
-        /// The last stamp that `adoptUnlessBegun` took over; not stored.
+        /// The last stamp that `adoptUnlessStarted` took over; not stored.
         var adopted: Int64 = 0
     }
 
     private struct State {
         var entries: [UUID: Entry]
         /// Truncations that peers have finished and this node has not, with the time at which it learned of them.
-        var heard: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
+        var finishedByPeers: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
         /// The newest stamp of any table, whether this node took part in the truncation or only learned of it.
         var newest: Int64 = 0
         /// The truncations that this node is recording right now.
@@ -131,10 +131,10 @@ package final class TruncationTimes: Sendable {
     func stampOfTotals(in table: UUID, at nanoseconds: UInt64) -> Int64 {
         state.withLock { state in
             let entry: Entry = state.entries[table] ?? Entry()
-            let pending: Int64 = max(entry.begun, state.heard[table]?.stamp ?? 0)
+            let pending: Int64 = max(entry.begun, state.finishedByPeers[table]?.stamp ?? 0)
             guard pending > entry.finished else { return entry.finished }
-            guard let known = state.heard[table], known.stamp == pending else {
-                state.heard[table] = (pending, nanoseconds)
+            guard let known = state.finishedByPeers[table], known.stamp == pending else {
+                state.finishedByPeers[table] = (pending, nanoseconds)
                 return entry.finished
             }
             return nanoseconds > known.sinceNanoseconds &+ 60_000_000_000 ? pending : entry.finished
@@ -258,11 +258,11 @@ package final class TruncationTimes: Sendable {
     package func hasMissed(_ stamp: Int64, of table: UUID, at nanoseconds: UInt64) -> Bool {
         state.withLock { state in
             guard stamp > state.entries[table]?.finished ?? 0 else {
-                state.heard[table] = nil
+                state.finishedByPeers[table] = nil
                 return false
             }
-            guard let known = state.heard[table], known.stamp == stamp else {
-                state.heard[table] = (stamp, nanoseconds)
+            guard let known = state.finishedByPeers[table], known.stamp == stamp else {
+                state.finishedByPeers[table] = (stamp, nanoseconds)
                 return false
             }
             return nanoseconds &- known.sinceNanoseconds
@@ -282,7 +282,7 @@ package final class TruncationTimes: Sendable {
             return nil
         }
         finish(table, stamp: stamp)
-        state.withLock { $0.heard[table] = nil }
+        state.withLock { $0.finishedByPeers[table] = nil }
     }
 
     /// Adopts a truncation that another replica has begun, but that was not requested from this node. On loop 0.
@@ -291,7 +291,7 @@ package final class TruncationTimes: Sendable {
     /// with a newer one.
     ///
     /// - Returns: Whether the stamp is an adopted one; false if this node takes part in that truncation.
-    func adoptUnlessBegun(_ stamp: Int64, of table: UUID) async throws(MetadataError) -> Bool {
+    func adoptUnlessStarted(_ stamp: Int64, of table: UUID) async throws(MetadataError) -> Bool {
         let known: Int64? = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
             guard entry.begun < stamp, entry.finished == entry.begun else { return entry.begun }
@@ -317,7 +317,7 @@ package final class TruncationTimes: Sendable {
     /// Removes the entries of dropped tables. On loop 0.
     package func forget(_ tables: [UUID]) async throws(MetadataError) {
         let isKnown: Bool = state.withLock { state in
-            for table in tables { (state.heard[table], state.unrecorded[table]) = (nil, nil) }
+            for table in tables { (state.finishedByPeers[table], state.unrecorded[table]) = (nil, nil) }
             for table in tables { (state.emptied[table], state.streamed[table]) = (nil, nil) }
             return tables.contains { state.entries[$0] != nil }
         }

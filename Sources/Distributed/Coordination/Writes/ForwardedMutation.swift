@@ -103,7 +103,7 @@ final class MutationRelay: ReplyReceiver {
         }
     }
 
-    private func take(_ tag: UInt64) -> ReplyAddress? {
+    private func removeReplyAddress(_ tag: UInt64) -> ReplyAddress? {
         let slotIndex = Int(truncatingIfNeeded: tag)
         guard slotIndex < waiting.count, let reply = waiting[slotIndex] else { return nil }
         waiting[slotIndex] = nil
@@ -112,12 +112,12 @@ final class MutationRelay: ReplyReceiver {
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let reply = take(tag) { messages.reply(reply, body) }
+        if let reply = removeReplyAddress(tag) { messages.reply(reply, body) }
     }
 
     /// A timeout is not reported, because the coordinator's own deadline has passed too.
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
-        guard let reply = take(tag) else { return }
+        guard let reply = removeReplyAddress(tag) else { return }
         switch failure {
         case .timedOut: return
         case .refused(_, let code, let reason): messages.fail(reply, code: code, reason: reason)

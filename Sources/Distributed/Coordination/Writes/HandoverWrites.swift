@@ -41,7 +41,7 @@ package final class HandoverWrites: @unchecked Sendable {
 
     /// Forwards a hint that was just applied here to the nodes that are gaining its partition. It may be the only copy
     /// of a write at ANY, so it is stored even if hinted handoff is disabled here.
-    func forwardToGainers(_ hint: Hint) {
+    func forwardToPendingOwners(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
             hints.forward(
                 hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
@@ -50,7 +50,7 @@ package final class HandoverWrites: @unchecked Sendable {
     }
 
     /// Forwards repaired rows, as hints, to the nodes that are gaining their partition.
-    func forwardToGainers(_ mutation: [UInt8], madeAt: Int64? = nil) {
+    func forwardToPendingOwners(_ mutation: [UInt8], madeAt: Int64? = nil) {
         for node in gainers(of: mutation) {
             hints.keep(
                 mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.date, graceSeconds: Hint.repairedRows)
@@ -58,7 +58,7 @@ package final class HandoverWrites: @unchecked Sendable {
     }
 
     /// Whether a hint carries rows that were repaired during a ring change that has finished.
-    func hasOutlivedItsChange(_ hint: Hint) -> Bool {
+    func isFromFinishedRingChange(_ hint: Hint) -> Bool {
         guard hint.hasRepairedRows, let set = replicas(of: hint.mutation) else { return false }
         return hint.isExpired(atMicroseconds: view.clock.date) || set.pending.isEmpty && !set.isHandedOver
     }

@@ -315,7 +315,7 @@ public final class WriteCoordinator: @unchecked Sendable {
                 placement: operation.placement, trace: operation.trace)
             guard outcome == .ready else { continue }
             var forwarded = ForwardedMutation(to: &link.output)
-            var taken: UInt64 = 0
+            var relayedPositions: UInt64 = 0
             var rest: UInt64 = positions & ~(1 << UInt64(first))
             while rest != 0 {
                 let position: Int = rest.trailingZeroBitCount
@@ -326,21 +326,21 @@ public final class WriteCoordinator: @unchecked Sendable {
                     for: receiver, tag: operation.tag(position), timeoutMilliseconds: timeoutMilliseconds)
                 if request == 0 { continue }
                 forwarded.add(plan.set.node(at: position), request, to: &link.output)
-                taken |= 1 << UInt64(position)
+                relayedPositions |= 1 << UInt64(position)
             }
             if isChecked { operation.ticket.write(to: &link.output) }
             forwarded.finish(mutation, to: &link.output)
-            operation.relay(to: taken)
+            operation.relay(to: relayedPositions)
             link.end()
-            return taken | 1 << UInt64(first)
+            return relayedPositions | 1 << UInt64(first)
         }
         return 0
     }
 
-    /// Returns the index of the set bit that has `place` set bits below it.
-    private static func position(_ place: Int, in positions: UInt64) -> Int {
+    /// Returns the index of the set bit that has `rank` set bits below it.
+    private static func position(_ rank: Int, in positions: UInt64) -> Int {
         var rest: UInt64 = positions
-        for _ in 0..<place { rest &= rest &- 1 }
+        for _ in 0..<rank { rest &= rest &- 1 }
         return rest.trailingZeroBitCount
     }
 
@@ -365,7 +365,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         )
         host.background.run("adopt a truncation", on: replica.store.loop) {
             let work = LoopWork<Bool, any Error>("note a truncation", on: host.loops[0], of: host) {
-                try await times.adoptUnlessBegun(stamp, of: table)
+                try await times.adoptUnlessStarted(stamp, of: table)
             }
             // If it cannot be recorded, the write fails like one that overlaps the truncation.
             var isAdopted = false
@@ -416,7 +416,7 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     private func acquireOperation() -> WriteOperation {
         if !isSweeping { startSweep() }
-        return operations.take { WriteOperation(self) }
+        return operations.acquire { WriteOperation(self) }
     }
 
     func release(_ operation: WriteOperation) {

@@ -227,8 +227,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         case .undecided: break
         case .succeeded: notifyObserver(nil)
         // Wait for the local commit log, so that the local write counts among the reported responses.
-        case .failed where failures.isSilence && isLocalWritePending: isTooLate = true
-        case .failed where failures.isSilence || isStale: notifyObserver(timeOut)
+        case .failed where failures.areAllUnresponsive && isLocalWritePending: isTooLate = true
+        case .failed where failures.areAllUnresponsive || isStale: notifyObserver(timeOut)
         case .failed:
             notifyObserver(
                 CoordinationFailure.writeFailed(

@@ -13,7 +13,7 @@ final class ViewBuilder: @unchecked Sendable {
     let throttle: ByteThrottle
     private let registry: ViewRegistry
     private let records: BuildRecords
-    private var works: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
+    private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     private static let smallRowCount: Int = 1_000
     private static let retryDelay: Duration = .seconds(5)
@@ -26,17 +26,17 @@ final class ViewBuilder: @unchecked Sendable {
     /// Starts the builds that are not running yet.
     func start() {
         for entry in registry.entries where entry.build.position != nil {
-            if works.contains(where: { $0.entry === entry }) { continue }
+            if tasks.contains(where: { $0.entry === entry }) { continue }
             let host: Host = registry.host
             let work: any BackgroundWork = host.background.run("build a view", on: host.loops[0]) { [self] in
                 await build(entry)
-                works.removeAll { $0.entry === entry }
+                tasks.removeAll { $0.entry === entry }
             }
-            works.append((entry, work))
+            tasks.append((entry, work))
         }
     }
 
-    func cancel(_ entry: ViewRegistry.Entry) { works.first { $0.entry === entry }?.work.cancel() }
+    func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     private func build(_ entry: ViewRegistry.Entry) async {
         while entry.build.position != nil {

@@ -14,5 +14,5 @@ final class CheckRequests: Sendable {
         for table in former + tables { add(table, "a replica has lost data") }
     }
 
-    func take() -> [UUID: String] { reasons.withLock { exchange(&$0, with: [:]) } }
+    func drain() -> [UUID: String] { reasons.withLock { exchange(&$0, with: [:]) } }
 }

@@ -111,11 +111,11 @@ struct CheckStep: Sendable {
             probes += byNode.sorted { $0.key < $1.key }.map { ($0.key, side, $0.value) }
         }
         let answers: [Result<[UInt8], any Error>] = await registry.concurrently(probes) { probe in
-            var question: ScanRequest = request
-            (question.side, question.position) = (probe.side, nil)
-            question.kind = .probe(probe.indexes.compactMap { suspects[$0].key(probe.side) })
+            var probeRequest: ScanRequest = request
+            (probeRequest.side, probeRequest.position) = (probe.side, nil)
+            probeRequest.kind = .probe(probe.indexes.compactMap { suspects[$0].key(probe.side) })
             return try await registry.sendRequest(
-                probe.node, .viewCheck, question.bytes, timeout: CheckStep.probeTimeout)
+                probe.node, .viewCheck, probeRequest.bytes, timeout: CheckStep.probeTimeout)
         }
         for (probe, answer) in zip(probes, answers) {
             let bytes: [UInt8] = try answer.get()

@@ -49,14 +49,14 @@ final class ViewChecker: @unchecked Sendable {
 
     /// Turns the events since the last call into check requests.
     func collectRequests() {
-        let (reasons, now): ([UUID: String], Duration) = (requests.take(), registry.now)
+        let (reasons, now): ([UUID: String], Duration) = (requests.drain(), registry.now)
         let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
         let hasRingChanged: Bool = ring.map { $0 != present } ?? false
         ring = present
         let written: FormatVersion = registry.node.shards[0].view.messages.formats
         let hasUpgraded: Bool = formats.map { $0 < written } ?? false
         formats = written
-        let (hasReturned, hasLeft): (Bool, Bool) = takeMemberChanges()
+        let (hasReturned, hasLeft): (Bool, Bool) = pollMemberChanges()
         let times: TruncationTimes = registry.node.parts.truncations
         for entry in registry.entries {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
@@ -78,7 +78,7 @@ final class ViewChecker: @unchecked Sendable {
         }
     }
 
-    private func takeMemberChanges() -> (hasReturned: Bool, hasLeft: Bool) {
+    private func pollMemberChanges() -> (hasReturned: Bool, hasLeft: Bool) {
         let before: [NodeID: Bool] = writable
         writable = registry.members.reduce(into: [:]) { $0[$1] = registry.node.parts.liveness.takesWrites($1) }
         return (writable.contains { $0.value && before[$0.key] == false }, before.keys.contains { writable[$0] == nil })

@@ -12,12 +12,12 @@ struct RowKey: Hashable, Sendable {
 /// Converts between a table's encoded primary keys and the values of their columns, partition key first.
 struct KeyLayout: Sendable {
     let columns: [ColumnDefinition]
-    let forms: [ByteComparableEncoding]
+    let encodings: [ByteComparableEncoding]
     private let partitionCount: Int
 
     init(_ table: TableDefinition) {
         columns = table.partitionKey + table.clustering
-        forms = columns.map { ByteComparableEncoding($0.type) }
+        encodings = columns.map { ByteComparableEncoding($0.type) }
         partitionCount = table.partitionKey.count
     }
 
@@ -30,7 +30,7 @@ struct KeyLayout: Sendable {
             if reader.isAtEnd { return nil }
             var value: ByteWriter = ByteWriter()
             let isValue: Bool = try ComparableDecoder.decode(
-                &reader, form: forms[index], descending: columns[index].isDescending, into: &value)
+                &reader, form: encodings[index], descending: columns[index].isDescending, into: &value)
             guard isValue else { return nil }
             values.append(writtenValue(at: index, in: row) ?? value.array())
         }
@@ -72,7 +72,7 @@ struct KeyLayout: Sendable {
         of values: [[UInt8]], exact: [Int], if isAllowed: @escaping () -> Bool, timestamp: (_ position: Int) -> Int64
     ) -> [DecodedCell] {
         func isKept(_ index: Int) -> Bool {
-            if forms[index].hasDecimals { return true }
+            if encodings[index].hasDecimals { return true }
             return exact.contains(index) && !survivesEncoding(values[index], at: index) && isAllowed()
         }
         return (partitionCount..<columns.count).filter(isKept).map { index in
@@ -95,7 +95,7 @@ struct KeyLayout: Sendable {
 
     /// Whether a value round-trips through the key encoding. A tuple that omits fields or a padded varint does not.
     private func survivesEncoding(_ value: [UInt8], at index: Int) -> Bool {
-        switch forms[index].kind {
+        switch encodings[index].kind {
         case .ascii, .bigint, .blob, .int, .text, .timestamp, .timeuuid, .uuid: return true
         default: break
         }
@@ -103,7 +103,7 @@ struct KeyLayout: Sendable {
         var reader: ByteReader = ByteReader(encoded.span.bytes)
         var decoded: ByteWriter = ByteWriter()
         do {
-            _ = try ComparableDecoder.decode(&reader, form: forms[index], descending: false, into: &decoded)
+            _ = try ComparableDecoder.decode(&reader, form: encodings[index], descending: false, into: &decoded)
         } catch {
             // The row then keeps the value's own bytes, so nothing is lost.
             return false
@@ -118,7 +118,7 @@ struct KeyLayout: Sendable {
 
     private func append(_ value: [UInt8], at index: Int, descending: Bool, to writer: inout ByteWriter) -> Bool {
         do {
-            try ComparableEncoder.append(value.span.bytes, form: forms[index], descending: descending, to: &writer)
+            try ComparableEncoder.append(value.span.bytes, form: encodings[index], descending: descending, to: &writer)
             return true
         } catch { return false }
     }

@@ -36,9 +36,9 @@ final class ViewDelivery: @unchecked Sendable {
         while backlog.isFull(for: kind) {
             let now: UInt64 = replica.host.time.monotonicNanoseconds
             guard now < deadline else { throw .storage(.overloaded) }
-            let room: Awaited<Bool> = Awaited()
-            waiting[kind, default: []].append(room)
-            await wait(for: room, within: .nanoseconds(deadline - now))
+            let waiter: Awaited<Bool> = Awaited()
+            waiting[kind, default: []].append(waiter)
+            await wait(for: waiter, within: .nanoseconds(deadline - now))
         }
     }
 
@@ -79,7 +79,7 @@ final class ViewDelivery: @unchecked Sendable {
     private func finish(_ sequence: Int64, _ kind: ViewBacklog.Kind) {
         backlog.remove(sequence)
         if !backlog.isFull(for: kind) {
-            for room in waiting.removeValue(forKey: kind) ?? [] { room.finish(true) }
+            for waiter in waiting.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
         }
         scheduleTrim()
     }

@@ -22,14 +22,14 @@ struct ViewSender: Sendable {
                 byShard[node.replica.slices.shard(of: token)].append((mutation, batch))
             }
         }
-        let works: [LoopWork<Bool, any Error>] = zip(node.shards, byShard).compactMap { [node] shard, updates in
+        let tasks: [LoopWork<Bool, any Error>] = zip(node.shards, byShard).compactMap { [node] shard, updates in
             if updates.isEmpty { return nil }
             return LoopWork("send view updates", on: shard.replica.store.loop, of: node.parts.host) {
                 await ViewSender(node: node).send(updates, from: shard)
             }
         }
         var isComplete: Bool = true
-        for work in works {
+        for work in tasks {
             do { isComplete = try await work.value() && isComplete } catch { isComplete = false }
         }
         return isComplete

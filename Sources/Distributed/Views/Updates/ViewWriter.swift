@@ -105,20 +105,20 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private func write(
         _ mutation: [UInt8], _ change: BaseChange, to table: TableStore, _ ticket: WriteTicket
     ) async throws(ReplicaError) -> (LogPosition, Awaited<Bool>?) {
-        let patience: Duration = .nanoseconds(ReplicaShard.admissionTimeoutNanoseconds)
-        guard await locks.enter(change.token, within: patience, on: replica.store.loop) else {
+        let timeout: Duration = .nanoseconds(ReplicaShard.admissionTimeoutNanoseconds)
+        guard await locks.enter(change.token, within: timeout, on: replica.store.loop) else {
             throw .storage(.overloaded)
         }
         defer { locks.leave(change.token) }
         try await delivery.waitForCapacity(for: .write)
         if delivery.isStopped { throw .storage(.closed) }
         var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
-        var (rows, rest, doubt): OldRows = await read(change, in: table)
+        var (rows, rest, checkReason): OldRows = await read(change, in: table)
         if rest != nil, delivery.backlog.isFull(for: .sweep) {
             // Many deletions may be waiting, so release the rows during the wait.
             (rows, rest) = ([], nil)
             try await delivery.waitForCapacity(for: .sweep)
-            (rows, rest, doubt) = await read(change, in: table)
+            (rows, rest, checkReason) = await read(change, in: table)
         }
         // The schema and the ring can change while the write waits, so the updates are derived when it is applied.
         let position: LogPosition = try await replica.applyToStorage(mutation, to: table, ticket) {
@@ -127,8 +127,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             return self.record(try self.updates(of: rows, in: table.id), &batch, besides: mutation.count)
         }
         // This write may have replaced a row in the memtable that the deletion has yet to read.
-        if sweepCounts[change.token] != nil { doubt = "a partition was written during a large deletion" }
-        if let doubt { requestCheck(table.id, doubt) }
+        if sweepCounts[change.token] != nil { checkReason = "a partition was written during a large deletion" }
+        if let checkReason { requestCheck(table.id, checkReason) }
         guard let rest else {
             return (position, batch.mutations.isEmpty ? nil : delivery.begin(batch, after: position, rest: nil))
         }
@@ -139,12 +139,12 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     }
 
     private func read(_ change: BaseChange, in table: TableStore) async -> OldRows {
-        var (rows, rest, doubt): OldRows = ([], nil, nil)
+        var (rows, rest, checkReason): OldRows = ([], nil, nil)
         do {
             rows = try await change.writtenRows(in: table)
             if let scan = change.scanDeleted(in: table), try await change.readDeleted(scan, into: &rows) { rest = scan }
-        } catch { doubt = "a base row could not be read: \(error)" }
-        return (rows, rest, doubt)
+        } catch { checkReason = "a base row could not be read: \(error)" }
+        return (rows, rest, checkReason)
     }
 
     private func updates(of rows: [BaseChange.Transition], in base: UUID) throws(ReplicaError) -> [ViewRow] {
@@ -174,21 +174,21 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// Updates that do not fit into the record are only sent; after a crash the view check restores them.
     private func record(_ updates: [ViewRow], _ batch: inout ViewBatch, besides byteCount: Int) -> [Write] {
         let limit: Int = replica.store.log.mutationLimit
-        var (writes, room): ([Write], Int) = ([], limit - byteCount - 256)
+        var (writes, freeByteCount): ([Write], Int) = ([], limit - byteCount - 256)
         batch.mutations = []
         batch.ticket.schemaEpoch = schemaEpoch
         for update in updates {
             let table: TableStore? = ownTable(for: update, from: batch.baseToken)
             for mutation in update.mutations(byteLimit: limit) {
-                if let table, mutation.count + 8 <= room {
+                if let table, mutation.count + 8 <= freeByteCount {
                     writes.append((mutation, table))
-                    room -= mutation.count + 8
+                    freeByteCount -= mutation.count + 8
                 } else {
                     batch.mutations.append(mutation)
                 }
             }
         }
-        if !batch.mutations.isEmpty, batch.byteCount <= room, let table = delivery.outbox.table {
+        if !batch.mutations.isEmpty, batch.byteCount <= freeByteCount, let table = delivery.outbox.table {
             writes.append((delivery.outbox.storing(batch, sequence: delivery.backlog.nextSequence), table))
         }
         return writes

@@ -140,10 +140,10 @@ import Testing
                     node.watermarks.holds.begin(table.id)
                     node.watermarks.holds.end(table.id)
                 }
-                var manner = RepairStrategy()
-                manner.isPreview = true
+                var strategy = RepairStrategy()
+                strategy.isPreview = true
                 try await RepairSession(
-                    target, manner, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
+                    target, strategy, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
                 ).run()
                 let mark = RepairMark(place: place, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
                 return try await ask(.repairMark, mark.encoded())

@@ -187,7 +187,7 @@ enum RingWorldFailure: Error {
 }
 
 /// One node of a `RingWorld`.
-final class RingNodeUnderTest: PlacementKeeper, RangeReceiver, RangeKeeper, @unchecked Sendable {
+final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeKeeper, @unchecked Sendable {
     let index: Int
     let id: NodeID
     let host: Host

@@ -233,13 +233,13 @@ import Testing
         test.settings.sessionCount = 1
         try test.run(shards: [2, 2, 2]) { test in
             try await StreamingTests.fill(test.nodes[0], 0..<150, &test.generator)
-            let works = [1, 2].map { index in
+            let tasks = [1, 2].map { index in
                 LoopWork<Void, any Error>("pull", on: test.nodes[index].host.loops[0], of: test.nodes[index].host) {
                     try await test.nodes[index].receiver.pull(
                         test.pull(StreamingTests.whole), held: StreamingTests.silent)
                 }
             }
-            for work in works { try await work.value() }
+            for work in tasks { try await work.value() }
             #expect(try await test.nodes[1].rows().count == 150)
             #expect(try await test.nodes[2].rows().count == 150)
         }

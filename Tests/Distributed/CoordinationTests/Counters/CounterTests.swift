@@ -75,14 +75,14 @@ import Testing
     @Test func countsThatMeetInOnePartitionAllCount() throws {
         let test = CoordinatedWorld(seed: 4)
         try test.run { test in
-            let works = (0..<60).map { index in
+            let tasks = (0..<60).map { index in
                 let node = test.nodes[index % 3]
                 return LoopWork("count", on: test.machines[index % 3].host.loops[0], of: test.machines[index % 3].host)
                 {
                     try await node?.count("a", by: Int64(index), .quorum)
                 }
             }
-            for work in works { try await work.value() }
+            for work in tasks { try await work.value() }
             #expect(try await test.nodes[0]?.total("a", .all) == (0..<60).reduce(0, +))
         }
     }

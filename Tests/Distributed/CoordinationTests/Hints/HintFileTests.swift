@@ -100,9 +100,9 @@ import Testing
         try world.append(store, 7, for: world.a)
         try world.close(store)
         let second = try world.fileNames.filter { $0.hasSuffix(".hints") && $0 != name }[0]
-        var damaged = try world.bytes(second)
-        damaged[130] ^= 1
-        try world.replace(second, damaged)
+        var corrupted = try world.bytes(second)
+        corrupted[130] ^= 1
+        try world.replace(second, corrupted)
         try world.replace(name, [])
         try world.deliverEverything()
         #expect(world.replicas.numbers(world.a) == [7])

@@ -9,11 +9,11 @@ import Testing
 
 /// What is made of the answers of several replicas to a search of an index.
 @Suite struct IndexResponseCollectorTests {
-    private static func place(_ token: Int64) -> IndexedRowKey {
+    private static func rowKey(_ token: Int64) -> IndexedRowKey {
         IndexedRowKey(token: Token(token), key: [1], clustering: [])
     }
 
-    private static func gather(spare: [Int] = [], isInOrder: Bool) -> IndexResponseCollector {
+    private static func collector(spare: [Int] = [], isInOrder: Bool) -> IndexResponseCollector {
         let nodes: [NodeID] = (1...3).map { NodeID(UUID(high: 0, low: $0)) }
         let set = ReplicaSet(
             natural: nodes, pending: [], datacenters: ["dc1", "dc1", "dc1"], localDatacenter: "dc1")
@@ -27,45 +27,45 @@ import Testing
     /// In order, what is behind the last place of a replica that has more is not known; what is nearest is all wanted.
     @Test func answersAreJoinedAsFarAsAllHaveLooked() {
         for isInOrder in [true, false] {
-            let gather = Self.gather(isInOrder: isInOrder)
-            gather.answer(0, .places([Self.place(1), Self.place(3)], isComplete: false))
-            #expect(gather.end == nil)
-            gather.answer(1, .places([Self.place(2), Self.place(9)], isComplete: true))
+            let collector = Self.collector(isInOrder: isInOrder)
+            collector.answer(0, .places([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
+            #expect(collector.end == nil)
+            collector.answer(1, .places([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
             let wanted: [Int64] = isInOrder ? [1, 2, 3] : [1, 2, 3, 9]
-            #expect(gather.answer == .places(wanted.map { Self.place($0) }, isComplete: false))
+            #expect(collector.answer == .places(wanted.map { Self.rowKey($0) }, isComplete: false))
         }
     }
 
     @Test func theSmallestHorizonOfTheRepliesHolds() {
-        let gather = Self.gather(isInOrder: false)
+        let collector = Self.collector(isInOrder: false)
         for (position, horizon) in [Float(2.5), .infinity].enumerated() {
             var writer = ByteWriter()
-            IndexSearchRequest.write(.places([Self.place(1)], isComplete: false, horizon: horizon), to: &writer)
+            IndexSearchRequest.write(.places([Self.rowKey(1)], isComplete: false, horizon: horizon), to: &writer)
             let body: [UInt8] = writer.array()
-            gather.replied(UInt64(position), from: NodeID(UUID(high: 0, low: 1)), body: body.span.bytes)
+            collector.replied(UInt64(position), from: NodeID(UUID(high: 0, low: 1)), body: body.span.bytes)
         }
-        #expect(gather.answer == .places([Self.place(1)], isComplete: false, horizon: 2.5))
+        #expect(collector.answer == .places([Self.rowKey(1)], isComplete: false, horizon: 2.5))
     }
 
     @Test func whoHasNoIndexYetIsReplaced() {
-        let gather = Self.gather(spare: [2], isInOrder: true)
+        let collector = Self.collector(spare: [2], isInOrder: true)
         var asked: [Int] = []
-        gather.sendRequest = { asked.append($0) }
-        gather.answer(0, .places([Self.place(1)], isComplete: true))
-        gather.answer(1, .notReady)
-        #expect(gather.end == nil && asked == [2])
-        gather.answer(2, .places([], isComplete: true))
-        #expect(gather.answer == .places([Self.place(1)], isComplete: true))
-        #expect(gather.unready == [1])
+        collector.sendRequest = { asked.append($0) }
+        collector.answer(0, .places([Self.rowKey(1)], isComplete: true))
+        collector.answer(1, .notReady)
+        #expect(collector.end == nil && asked == [2])
+        collector.answer(2, .places([], isComplete: true))
+        #expect(collector.answer == .places([Self.rowKey(1)], isComplete: true))
+        #expect(collector.unready == [1])
         // Whoever was asked instead is gone: the table can still be read.
-        let instead = Self.gather(spare: [2], isInOrder: true)
+        let instead = Self.collector(spare: [2], isInOrder: true)
         instead.answer(0, .places([], isComplete: true))
         instead.answer(1, .notReady)
         instead.fail(2, .nodeDown)
         if case .met? = instead.end {} else { Issue.record("two of three have answered") }
         #expect(instead.answer == .tooMany)
         // Nobody else is left.
-        let last = Self.gather(isInOrder: true)
+        let last = Self.collector(isInOrder: true)
         last.answer(0, .notReady)
         last.answer(1, .places([], isComplete: true))
         #expect(last.end != nil)

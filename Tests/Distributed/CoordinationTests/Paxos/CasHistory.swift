@@ -55,22 +55,22 @@ struct CasHistory {
             chain.append(value)
             current = before
         }
-        var place: [String: Int] = [:]
-        for (index, value) in chain.reversed().enumerated() { place[value] = index + 1 }
+        var rank: [String: Int] = [:]
+        for (index, value) in chain.reversed().enumerated() { rank[value] = index + 1 }
         for operation in operations {
-            if let problem = CasHistory.problem(of: operation, place) { return problem }
+            if let problem = CasHistory.problem(of: operation, rank) { return problem }
         }
-        return orderProblem(place)
+        return orderProblem(rank)
     }
 
-    private static func problem(of operation: Operation, _ place: [String: Int]) -> String? {
-        let written: [String] = operation.tried.map(\.value).filter { place[$0] != nil }
+    private static func problem(of operation: Operation, _ rank: [String: Int]) -> String? {
+        let written: [String] = operation.tried.map(\.value).filter { rank[$0] != nil }
         if written.count > 1 { return "one operation has written \(written)" }
         switch operation.outcome {
         case .applied(let value):
-            if place[value] == nil { return "\(value) was acknowledged and is lost" }
+            if rank[value] == nil { return "\(value) was acknowledged and is lost" }
         case .seen(let value):
-            if let value, place[value] == nil { return "\(value) was seen and is lost" }
+            if let value, rank[value] == nil { return "\(value) was seen and is lost" }
             if let first = written.first { return "\(first) was said not to be written and is" }
         case .refused:
             if let first = written.first { return "\(first) was refused and is written" }
@@ -80,35 +80,35 @@ struct CasHistory {
     }
 
     /// Whoever begins after another has ended must not see less.
-    private func orderProblem(_ place: [String: Int]) -> String? {
-        var points: [(start: UInt64, end: UInt64, place: Int, name: String)] = []
+    private func orderProblem(_ rank: [String: Int]) -> String? {
+        var points: [(start: UInt64, end: UInt64, rank: Int, name: String)] = []
         for operation in operations {
             switch operation.outcome {
-            case .applied(let value): points.append((operation.start, operation.end, place[value] ?? 0, value))
+            case .applied(let value): points.append((operation.start, operation.end, rank[value] ?? 0, value))
             case .seen(let value):
-                let at: Int = value.flatMap { place[$0] } ?? 0
+                let at: Int = value.flatMap { rank[$0] } ?? 0
                 points.append((operation.start, operation.end, at, "a look at \(value ?? "nothing")"))
             default: break
             }
         }
         for later in points {
-            for earlier in points where earlier.end < later.start && earlier.place > later.place {
+            for earlier in points where earlier.end < later.start && earlier.rank > later.rank {
                 return "\(later.name) came after \(earlier.name) and did not see it"
             }
         }
         // What may or may not have been written is over too once somebody has seen that it was not.
-        return resurrectionProblem(place)
+        return resurrectionProblem(rank)
     }
 
     /// A value of an operation that ended without knowing must not appear after somebody looked and did not see it.
-    private func resurrectionProblem(_ place: [String: Int]) -> String? {
+    private func resurrectionProblem(_ rank: [String: Int]) -> String? {
         for operation in operations where operation.outcome == .unknown {
-            guard let value = operation.tried.map(\.value).first(where: { place[$0] != nil }),
-                let written = place[value]
+            guard let value = operation.tried.map(\.value).first(where: { rank[$0] != nil }),
+                let written = rank[value]
             else { continue }
             for look in operations where look.start > operation.end {
                 guard case .seen(let seen) = look.outcome else { continue }
-                let at: Int = seen.flatMap { place[$0] } ?? 0
+                let at: Int = seen.flatMap { rank[$0] } ?? 0
                 if at < written { return "\(value) came back after a look that ended without it" }
             }
         }

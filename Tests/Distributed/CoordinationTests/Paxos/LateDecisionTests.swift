@@ -20,9 +20,9 @@ import Testing
             try await Self.deleteAndPurge(test)
             try await Self.alter(test) { $0.gcGraceSeconds = 864_000 }
             test.replicas.kill(1)
-            #expect(try await test.look("a", through: try #require(test.node(coordinator))) == nil)
+            #expect(try await test.serialRead("a", through: try #require(test.node(coordinator))) == nil)
             #expect(try await test.node(2)?.own("a") == nil)
-            #expect(try await test.look("a", through: try #require(test.node(coordinator))) == nil)
+            #expect(try await test.serialRead("a", through: try #require(test.node(coordinator))) == nil)
         }
     }
 
@@ -33,12 +33,12 @@ import Testing
             await test.replicas.pause(Self.longTime)
             test.replicas.kill(1)
             try await Self.alter(test) { ($0.gcGraceSeconds, $0.tombstoneGC) = (0, ["mode": mode]) }
-            #expect(try await test.look("a", through: try #require(test.node(coordinator))) == "x")
+            #expect(try await test.serialRead("a", through: try #require(test.node(coordinator))) == "x")
             #expect(try await test.node(2)?.own("a") == "x")
             try await test.replicas.restart(1)
             test.replicas.kill(0)
             await test.replicas.pause(.seconds(1))
-            #expect(try await test.look("a", through: try #require(test.node(1))) == "x")
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == "x")
         }
     }
 
@@ -78,7 +78,7 @@ import Testing
         }
         try await replicas[0].host.time.sleep(for: .milliseconds(300))
         let wasCommitted = try await replicas[0].own("a") != nil
-        let isFinished = try await test.look("a", through: replicas[0]) == "x"
+        let isFinished = try await test.serialRead("a", through: replicas[0]) == "x"
         let indexes = (0..<4).filter { $0 != outsider }
         try await replicas[0].host.time.sleep(for: .milliseconds(300))
         try await decide(test, deletion(replicas[0]), acceptedBy: indexes, committedBy: indexes)
@@ -102,7 +102,7 @@ import Testing
             try await Self.decide(test, Self.deletion(node), acceptedBy: [0, 1], committedBy: [0, 1])
             try await Self.purge(test)
             test.replicas.kill(1)
-            _ = try await test.look("a", through: node)
+            _ = try await test.serialRead("a", through: node)
             #expect(try await node.own("a") == nil)
             #expect(try await test.node(2)?.own("a") == nil)
         }
@@ -118,7 +118,7 @@ import Testing
             #expect(try await node.own("a") == nil)
             await test.replicas.pause(Self.longTime)
             test.replicas.kill(1)
-            #expect(try await test.look("a", through: node) == "x")
+            #expect(try await test.serialRead("a", through: node) == "x")
         }
     }
 
@@ -148,7 +148,7 @@ import Testing
                 options.noteFormerGrace(of: former, atMicroseconds: now)
             }
             test.replicas.kill(0)
-            #expect(try await test.look("a", through: try #require(test.node(1))) == nil)
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == nil)
         }
     }
 
@@ -163,7 +163,7 @@ import Testing
                 node.watermark.seconds.store(seconds, ordering: .relaxed)
             }
             test.replicas.kill(0)
-            #expect(try await test.look("a", through: try #require(test.node(1))) == (isRepaired ? nil : "x"))
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == (isRepaired ? nil : "x"))
         }
     }
 
@@ -177,9 +177,9 @@ import Testing
             }
             test.replicas.kill(0)
             let node = try #require(test.node(1))
-            await #expect(throws: CoordinationFailure.self) { try await test.look("a", through: node) }
+            await #expect(throws: CoordinationFailure.self) { try await test.serialRead("a", through: node) }
             await test.replicas.pause(Self.longTime)
-            #expect(try await test.look("a", through: node) == nil)
+            #expect(try await test.serialRead("a", through: node) == nil)
         }
     }
 
@@ -202,7 +202,7 @@ import Testing
             }
             for machine in test.replicas.machines { machine.time.jump(byMicroseconds: 4 * 3_600_000_000) }
             test.replicas.kill(2)
-            #expect(try await test.look("a", through: try #require(test.node(1))) == nil)
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == nil)
         }
     }
 
@@ -212,7 +212,7 @@ import Testing
             try await Self.decide(test, acceptedBy: [0, 2], committedBy: [])
             for machine in test.replicas.machines { machine.time.jump(byMicroseconds: 4 * 3_600_000_000) }
             test.replicas.kill(2)
-            #expect(try await test.look("a", through: try #require(test.node(1))) == "x")
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == "x")
         }
     }
 

@@ -15,7 +15,7 @@ import Testing
             let (queue, loop) = (Queue(), node.host.loops[0])
             try await node.replica.run(on: 0) { _ in
                 _ = await queue.locks.enter(.minimum, within: .zero, on: loop)
-                let works = [Int64(3), 1, .max, 2].map { since in
+                let tasks = [Int64(3), 1, .max, 2].map { since in
                     node.host.background.run("wait", on: loop) {
                         _ = await queue.locks.enter(.minimum, since: since, within: .seconds(1), on: loop)
                         queue.order.append(since)
@@ -24,7 +24,7 @@ import Testing
                 }
                 try await node.host.time.sleep(for: .milliseconds(10))
                 queue.locks.leave(.minimum)
-                for work in works { await work.wait() }
+                for work in tasks { await work.wait() }
             }
             #expect(queue.order == [1, 2, 3, .max])
         }

@@ -31,7 +31,7 @@ import Testing
                     #expect(promise == .promised(accepted: state.accepted, committed: state.committed))
                     #expect(next.promised == ballot)
                 } else {
-                    #expect(promise == .refused(by: state.floor, isCourtesy: false))
+                    #expect(promise == .refused(by: state.floor, isByPriority: false))
                     #expect(next == state)
                 }
                 #expect(next.accepted == state.accepted)
@@ -71,9 +71,9 @@ import Testing
         for state in PaxosAcceptorTests.states {
             for number in 1...5 {
                 let decision = PaxosProposal(ballot: PaxosAcceptorTests.ballot(number), mutation: [UInt8(number)])
-                let (next, isToApply) = acceptor.commit(decision, state)
+                let (next, mustApply) = acceptor.commit(decision, state)
                 let known: Ballot = state.committed?.ballot ?? .none
-                #expect(isToApply == (known != decision.ballot))
+                #expect(mustApply == (known != decision.ballot))
                 #expect(next.committed?.ballot == max(known, decision.ballot))
                 #expect(next.floor >= state.floor)
                 if let accepted = state.accepted {

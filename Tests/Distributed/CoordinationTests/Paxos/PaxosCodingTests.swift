@@ -62,7 +62,7 @@ import Testing
             #expect(decoded == prepare)
         }
         let promises: [PaxosPromise] = [
-            .refused(by: PaxosCodingTests.ballot(1), isCourtesy: true),
+            .refused(by: PaxosCodingTests.ballot(1), isByPriority: true),
             .promised(accepted: nil, committed: PaxosCodingTests.proposal),
             .promised(accepted: PaxosCodingTests.proposal, committed: nil),
         ]
@@ -125,12 +125,12 @@ import Testing
         ]
         for bytes in whole {
             for _ in 0..<2_000 {
-                var damaged: [UInt8] = Array(bytes.prefix(random.below(bytes.count + 1)))
-                if !damaged.isEmpty { damaged[random.below(damaged.count)] ^= UInt8(1 + random.below(255)) }
-                _ = try? PaxosPropose(decoding: damaged.span.bytes)
-                _ = try? PaxosPrepare(decoding: damaged.span.bytes)
-                _ = try? PrepareResponse(decoding: damaged.span.bytes)
-                _ = try? PaxosCommitMessage(decoding: damaged.span.bytes)
+                var corrupted: [UInt8] = Array(bytes.prefix(random.below(bytes.count + 1)))
+                if !corrupted.isEmpty { corrupted[random.below(corrupted.count)] ^= UInt8(1 + random.below(255)) }
+                _ = try? PaxosPropose(decoding: corrupted.span.bytes)
+                _ = try? PaxosPrepare(decoding: corrupted.span.bytes)
+                _ = try? PrepareResponse(decoding: corrupted.span.bytes)
+                _ = try? PaxosCommitMessage(decoding: corrupted.span.bytes)
             }
         }
     }

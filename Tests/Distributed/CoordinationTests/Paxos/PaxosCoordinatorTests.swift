@@ -16,15 +16,15 @@ import Testing
                 let node = try #require(test.node(index))
                 let first = try await test.change("a", through: node) { seen, _ in seen == nil ? "x" : nil }
                 #expect(first.written == (index == 0 ? "x" : nil))
-                #expect(try await test.look("a", through: node) == "x")
+                #expect(try await test.serialRead("a", through: node) == "x")
             }
             let node = try #require(test.node(1))
             let second = try await test.change("a", through: node) { seen, _ in seen == "x" ? "y" : nil }
             #expect(second.written == "y")
             for index in 0..<3 {
                 let other = try #require(test.node(index))
-                #expect(try await test.look("a", through: other) == "y")
-                #expect(try await test.look("b", through: other) == nil)
+                #expect(try await test.serialRead("a", through: other) == "y")
+                #expect(try await test.serialRead("b", through: other) == nil)
             }
         }
     }
@@ -39,7 +39,7 @@ import Testing
                 _ = try await test.change("a", through: node, .serial, .one) { _, _ in "x" }
             }
             await PaxosCoordinatorTests.expect(isEnough ? nil : .unavailable(.serial, required: 2, alive: 1)) {
-                _ = try await test.look("a", through: node)
+                _ = try await test.serialRead("a", through: node)
             }
             await PaxosCoordinatorTests.expect(
                 deadCount == 0 ? nil : .unavailable(.all, required: 3, alive: 3 - deadCount)
@@ -77,7 +77,7 @@ import Testing
             }
             #expect(change.written == "present")
             let other = try #require(test.node(1))
-            #expect(try await test.look("a", through: other) == "present")
+            #expect(try await test.serialRead("a", through: other) == "present")
             #expect(try await other.read("a", .all) == "present")
         }
     }
@@ -107,7 +107,7 @@ import Testing
                 .writeTimedOut(.compareAndSet, .serial, received: 1, required: 2)
             ) { _ = try await test.change("a", through: node) { _, _ in "y" } }
             await PaxosCoordinatorTests.expect(.readTimedOut(.serial, received: 1, required: 2, hasData: false)) {
-                _ = try await test.look("a", through: node)
+                _ = try await test.serialRead("a", through: node)
             }
             #expect(test.now - start < 2_500_000_000)
         }
@@ -124,7 +124,7 @@ import Testing
                 _ = try await test.change("a", through: node, .serial, .all) { _, _ in "x" }
             }
             test.replicas.world.network.healAll()
-            #expect(try await test.look("a", through: try #require(test.node(1))) == "x")
+            #expect(try await test.serialRead("a", through: try #require(test.node(1))) == "x")
         }
     }
 
@@ -156,7 +156,7 @@ import Testing
             test.replicas.world.network.heal(from: test.replicas.machines[1], to: test.replicas.machines[0])
             try await test.replicas.wait(until: "the change has ended", within: .seconds(10)) { !tally.counts.isEmpty }
             #expect(tally.counts == ["commit timed out": 1])
-            #expect(try await test.look("a", through: other) == "y")
+            #expect(try await test.serialRead("a", through: other) == "y")
         }
     }
 
@@ -172,9 +172,9 @@ import Testing
                 seen == "x" ? "y" : nil
             }
             #expect(change.written == "y")
-            #expect(try await test.look("a", through: try #require(test.node(1)), .localSerial) == "y")
+            #expect(try await test.serialRead("a", through: try #require(test.node(1)), .localSerial) == "y")
             await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 4, alive: 3)) {
-                _ = try await test.look("a", through: node)
+                _ = try await test.serialRead("a", through: node)
             }
         }
     }
@@ -201,7 +201,7 @@ import Testing
             try await test.replicas.wait(until: "all clients are done", within: .seconds(60)) {
                 tally.finishedCount == 12
             }
-            #expect(try await test.look("a", through: try #require(test.node(2))) == "\(tally.counts["done"] ?? 0)")
+            #expect(try await test.serialRead("a", through: try #require(test.node(2))) == "\(tally.counts["done"] ?? 0)")
             return tally.counts
         }
         #expect(counts == ["done": 120])

@@ -87,7 +87,7 @@ private final class HistoryRun: @unchecked Sendable {
     private func lastValue() async throws -> String? {
         let patient = PaxosTimeouts(contention: .seconds(10), write: .seconds(5))
         guard let node = test.node(0) else { return nil }
-        return try await test.look("a", through: node, timeouts: patient)
+        return try await test.serialRead("a", through: node, timeouts: patient)
     }
 
     private func begin() {
@@ -102,7 +102,7 @@ private final class HistoryRun: @unchecked Sendable {
             let outcome: CasHistory.Outcome
             do {
                 if isLook {
-                    outcome = .seen(try await test.look("a", through: node))
+                    outcome = .seen(try await test.serialRead("a", through: node))
                 } else {
                     let result = try await test.change("a", through: node, .serial, level) { [self] seen, _ in
                         guard !isIdle else { return nil }

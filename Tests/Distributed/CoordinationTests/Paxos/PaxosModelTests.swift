@@ -182,9 +182,9 @@ private final class PaxosModel {
     }
 
     private func apply(_ decision: PaxosProposal, at replica: Int) {
-        let (state, isToApply) = acceptor.commit(decision, replicas[replica].state)
+        let (state, mustApply) = acceptor.commit(decision, replicas[replica].state)
         replicas[replica].state = state
-        guard isToApply, decision.origin > replicas[replica].applied?.origin ?? .none else { return }
+        guard mustApply, decision.origin > replicas[replica].applied?.origin ?? .none else { return }
         replicas[replica].applied = decision
     }
 

@@ -96,7 +96,7 @@ import Testing
                 _ = try await test.change(key, through: node, .serial, .one) { _, _ in "y" }
             }
             await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 3, alive: 2)) {
-                _ = try await test.look(key, through: node)
+                _ = try await test.serialRead(key, through: node)
             }
         }
     }
@@ -108,7 +108,7 @@ import Testing
             try await Self.tell(test, .joining, epoch: 2, [0, 1, 2, 3])
             test.replicas.kill(1)
             let node = try #require(test.node(0))
-            #expect(try await test.look(key, through: node) == nil)
+            #expect(try await test.serialRead(key, through: node) == nil)
         }
     }
 
@@ -182,7 +182,7 @@ import Testing
             while tally.clientCount > 0 { await test.replicas.pause(.milliseconds(20)) }
             for key in keys {
                 let patient = PaxosTimeouts(contention: .seconds(5), write: .seconds(2))
-                let value: String? = try await test.look(key, through: try #require(test.node(1)), timeouts: patient)
+                let value: String? = try await test.serialRead(key, through: try #require(test.node(1)), timeouts: patient)
                 let count: Int = value.flatMap { Int($0) } ?? 0
                 let done: Int = tally.done[key] ?? 0
                 let unknown: Int = tally.unknown[key] ?? 0

@@ -61,7 +61,7 @@ import Testing
             try await test.replicas.restart(0)
             try await PaxosReplicaTests.run(test) { replica in
                 let refused = try await replica.prepare(PaxosReplicaTests.prepare(4))
-                #expect(refused.promise == .refused(by: PaxosReplicaTests.ballot(5), isCourtesy: false))
+                #expect(refused.promise == .refused(by: PaxosReplicaTests.ballot(5), isByPriority: false))
                 let promised = try await replica.prepare(PaxosReplicaTests.prepare(6))
                 #expect(
                     promised.promise == .promised(accepted: PaxosReplicaTests.value(1, "x"), committed: nil))
@@ -136,7 +136,7 @@ import Testing
                 try await replica.commit(late)
                 let refused = try await replica.prepare(PaxosReplicaTests.prepare(4))
                 let floor = Ballot(microseconds: truncated, tie: .max)
-                #expect(refused.promise == .refused(by: floor, isCourtesy: false))
+                #expect(refused.promise == .refused(by: floor, isByPriority: false))
                 let promised = try await replica.prepare(PaxosReplicaTests.prepare(6))
                 #expect(promised.promise == .promised(accepted: nil, committed: nil))
                 #expect(try await replica.propose(PaxosReplicaTests.propose(6, "z")) == nil)
@@ -154,7 +154,7 @@ import Testing
         try test.run { test in
             let node = try #require(test.node(0))
             _ = try await PaxosReplicaTests.run(test) { try await $0.propose(PaxosReplicaTests.propose(-5, "y")) }
-            #expect(try await test.look("a", through: node) == "y")
+            #expect(try await test.serialRead("a", through: node) == "y")
             let change = try await test.change("a", through: node) { seen, _ in seen == "y" ? "z" : nil }
             #expect(change.written == "z")
             #expect(try await node.own("a") == "z")
@@ -191,7 +191,7 @@ import Testing
             await #expect(throws: CoordinationFailure.self) {
                 try await test.change("a", through: node) { _, _ in value }
             }
-            #expect(try await test.look("a", through: node)?.count == value.count)
+            #expect(try await test.serialRead("a", through: node)?.count == value.count)
             #expect(try await Self.run(test) { try await $0.propose(Self.propose(-5, "y")) } != nil)
         }
     }
@@ -259,7 +259,7 @@ import Testing
             try await PaxosReplicaTests.run(test) { replica in
                 _ = try await replica.prepare(PaxosReplicaTests.prepare(1, since: 50))
                 let younger = try await replica.prepare(PaxosReplicaTests.prepare(2, since: 60))
-                #expect(younger.promise == .refused(by: PaxosReplicaTests.ballot(1), isCourtesy: true))
+                #expect(younger.promise == .refused(by: PaxosReplicaTests.ballot(1), isByPriority: true))
                 let again = try await replica.prepare(PaxosReplicaTests.prepare(3, since: 50))
                 #expect(again.promise == .promised(accepted: nil, committed: nil))
                 let older = try await replica.prepare(PaxosReplicaTests.prepare(4, since: 40))

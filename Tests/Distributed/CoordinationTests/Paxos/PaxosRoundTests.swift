@@ -29,7 +29,7 @@ import Testing
         round.recordResponse(0, .promised(accepted: nil, committed: nil), nil)
         round.recordResponse(0, .promised(accepted: nil, committed: nil), nil)
         #expect(!round.isOver)
-        round.recordResponse(1, .refused(by: ballot(20), isCourtesy: false), nil)
+        round.recordResponse(1, .refused(by: ballot(20), isByPriority: false), nil)
         #expect(round.hasRefusal && !round.isOver)
         #expect(round.highest == ballot(20))
         round.failed(2, NodeID(UUID(high: 1, low: 1)), .nodeDown)
@@ -49,8 +49,8 @@ import Testing
         round.recordResponse(70, .promised(accepted: nil, committed: nil), nil)
         #expect(round.promised == 1 << 6 & round.asked)
         #expect(!round.isOver)
-        let damaged: [UInt8] = [1, 200]
-        round.replied(0, damaged.span.bytes)
+        let corrupted: [UInt8] = [1, 200]
+        round.replied(0, corrupted.span.bytes)
         #expect(round.isLost)
     }
 
@@ -97,12 +97,12 @@ import Testing
     }
 
     @Test func theFateOfAValueFollowsFromWhatWasDecidedSince() {
-        #expect(PaxosProposal?.none.fate(of: ballot(5)) == .undecided)
-        #expect(PaxosProposal?.some(value(4)).fate(of: ballot(5)) == .undecided)
-        #expect(PaxosProposal?.some(value(8, origin: 5)).fate(of: ballot(5)) == .decided)
-        #expect(PaxosProposal?.some(value(8, ancestors: [7, 5, 4])).fate(of: ballot(5)) == .decided)
-        #expect(PaxosProposal?.some(value(8, ancestors: [7, 4])).fate(of: ballot(5)) == .undecided)
-        #expect(PaxosProposal?.some(value(8, ancestors: [7, 6])).fate(of: ballot(5)) == .unknown)
+        #expect(PaxosProposal?.none.proposalOutcome(of: ballot(5)) == .undecided)
+        #expect(PaxosProposal?.some(value(4)).proposalOutcome(of: ballot(5)) == .undecided)
+        #expect(PaxosProposal?.some(value(8, origin: 5)).proposalOutcome(of: ballot(5)) == .decided)
+        #expect(PaxosProposal?.some(value(8, ancestors: [7, 5, 4])).proposalOutcome(of: ballot(5)) == .decided)
+        #expect(PaxosProposal?.some(value(8, ancestors: [7, 4])).proposalOutcome(of: ballot(5)) == .undecided)
+        #expect(PaxosProposal?.some(value(8, ancestors: [7, 6])).proposalOutcome(of: ballot(5)) == .unknown)
         let later: [(PaxosProposal?, PaxosProposal?)] = [(nil, value(8, ancestors: [7, 6])), (nil, nil)]
         #expect(round(later).step(attempts: [ballot(5)]) == .outcomeUnknown)
         #expect(round(later).step(attempts: [ballot(5), ballot(6)]) == .applied(origin: ballot(6)))

@@ -127,7 +127,7 @@ extension PaxosWorld {
     }
 
     /// Reads a value so that everything that was decided is seen.
-    func look(
+    func serialRead(
         _ key: String, through node: ReplicaNode, _ serial: Consistency = .serial,
         timeouts: PaxosTimeouts = PaxosWorld.timeouts
     ) async throws -> String? {

@@ -35,7 +35,7 @@ import Testing
             let node = try #require(test.node(0))
             _ = try await test.change("a", through: node, .serial, .all) { _, _ in "x" }
             let before = try await Self.prepare(.none, on: 1, test)
-            #expect(try await test.look("a", through: node) == "x")
+            #expect(try await test.serialRead("a", through: node) == "x")
             await test.replicas.pause(.milliseconds(100))
             #expect(try await Self.prepare(.none, on: 1, test) == before)
         }
@@ -54,11 +54,11 @@ import Testing
                         placement: stamp, table: ReplicaWorld.table, key: Self.key, proposal: value, decision: nil))
             }
             test.replicas.kill(2)
-            #expect(try await test.look("a", through: node) == nil)
+            #expect(try await test.serialRead("a", through: node) == nil)
             try await test.replicas.restart(2)
             await test.replicas.pause(.seconds(3))
             test.replicas.kill(0)
-            #expect(try await test.look("a", through: try #require(test.node(2))) == nil)
+            #expect(try await test.serialRead("a", through: try #require(test.node(2))) == nil)
         }
     }
 }

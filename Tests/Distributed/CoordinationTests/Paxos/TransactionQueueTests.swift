@@ -18,10 +18,10 @@ import Testing
         let (queue, journal, loop) = (TransactionQueue(), Journal(), host.loops[0])
         try world.run(on: loop) {
             let start = host.time.monotonicNanoseconds
-            var works: [LoopWork<Void, any Error>] = []
+            var tasks: [LoopWork<Void, any Error>] = []
             for (index, transaction) in transactions.enumerated() {
                 let tokens = transaction.tokens.map { Token($0) }
-                works.append(
+                tasks.append(
                     LoopWork("transaction", on: loop, of: host) {
                         let hasEntered = await queue.enter(
                             tokens, since: transaction.since, within: .milliseconds(transaction.limit), on: loop)
@@ -33,7 +33,7 @@ import Testing
                     })
                 try await host.time.sleep(for: .milliseconds(1))
             }
-            for work in works { try await work.value() }
+            for work in tasks { try await work.value() }
         }
         return journal.lines.sorted()
     }
@@ -62,16 +62,16 @@ import Testing
         var seniority = RetrySeniority()
         let tokens = [Token(1), Token(2)]
         for since: Int64 in [7, 5, 6] { seniority.keep(since, for: tokens, now: 0) }
-        let ages = [[Token(1)], tokens, tokens].map { seniority.take(for: $0, now: 1) }
+        let ages = [[Token(1)], tokens, tokens].map { seniority.removeOldest(for: $0, now: 1) }
         #expect(ages == [nil, 5, 6])
-        let expired = seniority.take(for: tokens, now: 60_000_000_000)
+        let expired = seniority.removeOldest(for: tokens, now: 60_000_000_000)
         #expect(expired == nil && seniority.isEmpty)
     }
 
     @Test func agesThatNobodyClaimsMakeRoomForNewOnes() {
         var seniority = RetrySeniority()
         for since in 0..<20_000 as Range<Int64> { seniority.keep(since, for: [Token(since)], now: UInt64(since)) }
-        let ages = [0, 10_000, 19_999].map { seniority.take(for: [Token($0)], now: 20_000) }
+        let ages = [0, 10_000, 19_999].map { seniority.removeOldest(for: [Token($0)], now: 20_000) }
         #expect(ages == [nil, 10_000, 19_999])
     }
 }

@@ -191,12 +191,12 @@ import Testing
         let world = RandomReplicas(&random, replicaCount: 1, mutationCount: 30)
         let made = try await page(of: world.replicas[0], ReadCommand(partitions: .all), rowLimit: 1_000)
         for _ in 0..<50 {
-            var damaged: [UInt8] = made.fragments
+            var corrupted: [UInt8] = made.fragments
             for _ in 0...(random.next() % 3) {
-                damaged[Int(random.next() % UInt64(damaged.count))] = UInt8(truncatingIfNeeded: random.next())
+                corrupted[Int(random.next() % UInt64(corrupted.count))] = UInt8(truncatingIfNeeded: random.next())
             }
-            if random.next() % 4 == 0 { damaged.removeLast(Int(random.next() % UInt64(damaged.count))) }
-            let cursor = FragmentCursor(damaged, limit: nil, isReversed: false)
+            if random.next() % 4 == 0 { corrupted.removeLast(Int(random.next() % UInt64(corrupted.count))) }
+            let cursor = FragmentCursor(corrupted, limit: nil, isReversed: false)
             do {
                 _ = try await rows(of: ReadCursor(sources: [cursor], isReversed: false))
             } catch is StorageError {} catch is DecodingError {}

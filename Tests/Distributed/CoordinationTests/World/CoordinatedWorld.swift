@@ -244,8 +244,8 @@ final class CoordinatedNode: @unchecked Sendable {
                 return RepairPlan.owners(of: tokens, in: placement)
             }
         ).register(on: messages)
-        let succession = HintTransfer(store: hints, missed: missed, node: replica) { topology.member($0) != nil }
-        HintReceiver.register(on: messages, local: id, succession: succession) { _, hint in
+        let transfer = HintTransfer(store: hints, missed: missed, node: replica) { topology.member($0) != nil }
+        HintReceiver.register(on: messages, local: id, transfer: transfer) { _, hint in
             try await replica.apply(hint)
         }
     }

@@ -19,7 +19,7 @@ import Testing
         for _ in 0..<20_000 {
             if taken.isEmpty || generator.below(100) < 52 {
                 taken.append(
-                    pool.take {
+                    pool.acquire {
                         made += 1
                         return Request(made)
                     })
@@ -36,7 +36,7 @@ import Testing
 
     @Test func afterABurstTheSurplusGoesAndAFewStay() {
         var pool = RequestPool<Request>()
-        let taken: [Request] = (0..<5_000).map { number in pool.take { Request(number) } }
+        let taken: [Request] = (0..<5_000).map { number in pool.acquire { Request(number) } }
         for request in taken { pool.release(request) }
         pool.trim()
         #expect(pool.count == 5_000)
@@ -56,7 +56,7 @@ import Testing
         var made = 0
         for _ in 0..<10 {
             let taken: [Request] = (0..<1_000).map { number in
-                pool.take {
+                pool.acquire {
                     made += 1
                     return Request(number)
                 }
