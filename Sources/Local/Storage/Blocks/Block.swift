@@ -177,13 +177,13 @@ final class Block: CachedPart, @unchecked Sendable {
             return BlockRowPosition(
                 segment: position.segment, row: position.row - 1, body: segment.body(of: position.row - 1))
         }
-        return lastPlace(before: position.segment)
+        return lastRowPosition(before: position.segment)
     }
 
     /// The last row of the block; nil when it has none.
-    var lastPosition: BlockRowPosition? { lastPlace(before: segmentCount) }
+    var lastPosition: BlockRowPosition? { lastRowPosition(before: segmentCount) }
 
-    private func lastPlace(before segmentIndex: Int) -> BlockRowPosition? {
+    private func lastRowPosition(before segmentIndex: Int) -> BlockRowPosition? {
         var index: Int = segmentIndex - 1
         while index >= 0 {
             let segment: BlockSegment = self.segment(index)

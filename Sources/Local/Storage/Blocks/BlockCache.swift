@@ -151,11 +151,11 @@ public final class BlockCache {
         guard cost <= byteLimit / 4, indexOf(file, offset) == nil else { return }
         if entryCount >= buckets.count { grow() }
         let hash: UInt64 = BlockCache.hash(file, offset)
-        let index: Int32 = takeFreeSlot()
+        let index: Int32 = allocateSlot()
         let bucket: Int = Int(truncatingIfNeeded: hash) & (buckets.count - 1)
-        let wasHere: Bool = isRecentGhost(hash)
+        let wasRecentlyEvicted: Bool = isRecentGhost(hash)
         slots[Int(index)] = Slot(
-            file: file, offset: offset, part: part, isInMain: wasHere, nextInBucket: buckets[bucket])
+            file: file, offset: offset, part: part, isInMain: wasRecentlyEvicted, nextInBucket: buckets[bucket])
         buckets[bucket] = index
         entryCount += 1
         push(index, cost)
@@ -267,7 +267,7 @@ public final class BlockCache {
         if later >= 0 { slots[Int(later)].earlier = earlier } else { queue.newest = earlier }
     }
 
-    private func takeFreeSlot() -> Int32 {
+    private func allocateSlot() -> Int32 {
         if firstFree >= 0 {
             let index: Int32 = firstFree
             firstFree = slots[Int(index)].nextInBucket

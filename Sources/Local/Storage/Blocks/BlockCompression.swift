@@ -73,11 +73,11 @@ final class BlockCompressor {
         writer.writeDirectly(upTo: bound) { target in
             let source: UnsafePointer<CChar>? = bytes.baseAddress?.assumingMemoryBound(to: CChar.self)
             let destination: UnsafeMutablePointer<CChar>? = target.baseAddress?.assumingMemoryBound(to: CChar.self)
-            let (count, room) = (Int32(clamping: bytes.count), Int32(clamping: target.count))
+            let (count, capacity) = (Int32(clamping: bytes.count), Int32(clamping: target.count))
             if case .lz4High(let level) = compression {
-                return Int(LZ4_compress_HC(source, destination, count, room, level))
+                return Int(LZ4_compress_HC(source, destination, count, capacity, level))
             }
-            return Int(LZ4_compress_default(source, destination, count, room))
+            return Int(LZ4_compress_default(source, destination, count, capacity))
         }
     }
 

@@ -116,12 +116,12 @@ enum BlockEnvelope {
     ) throws(BlockCorruption) -> UnsafeMutableRawBufferPointer {
         let count: Int = part.rawByteCount
         let target = UnsafeMutableRawBufferPointer.allocate(byteCount: max(1, count), alignment: 16)
-        let wanted = UnsafeMutableRawBufferPointer(start: target.baseAddress, count: count)
-        guard decompressor.decompress(part.payload, part.kind, into: wanted, dictionary: dictionary) else {
+        let output = UnsafeMutableRawBufferPointer(start: target.baseAddress, count: count)
+        guard decompressor.decompress(part.payload, part.kind, into: output, dictionary: dictionary) else {
             target.deallocate()
             throw BlockCorruption(offset: offset, reason: "a block cannot be decompressed")
         }
-        return wanted
+        return output
     }
 
     /// The contents of an envelope whose checksum has been verified.

@@ -136,7 +136,7 @@ extension BlockUnpacker {
     @inline(never)
     private mutating func unpackTimes(_ cell: UInt8) -> Bool {
         var own: Int64 = time
-        var life: UInt32 = 0
+        var cellTTL: UInt32 = 0
         if cell & RowShape.ownTimestamp != 0 {
             guard let change = readTimeDelta() else { return false }
             own &+= change
@@ -146,13 +146,13 @@ extension BlockUnpacker {
         if cell & RowShape.expiring != 0 {
             guard let change = readTimeDelta() else { return false }
             ttl = UInt32(truncatingIfNeeded: Int64(ttl) &+ change)
-            life = ttl
-            target.storeBytes(of: life.bigEndian, as: UInt32.self)
+            cellTTL = ttl
+            target.storeBytes(of: cellTTL.bigEndian, as: UInt32.self)
             target += 4
         }
-        if cell & RowShape.mortal != 0 {
+        if cell & RowShape.deletedOrExpiring != 0 {
             guard let change = readTimeDelta() else { return false }
-            let seconds: Int64 = PackedBlock.expectedSeconds(timestamp: own, ttl: life) &+ change
+            let seconds: Int64 = PackedBlock.expectedSeconds(timestamp: own, ttl: cellTTL) &+ change
             target.storeBytes(of: seconds.bigEndian, as: Int64.self)
             target += 8
         }

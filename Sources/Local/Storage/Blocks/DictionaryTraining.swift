@@ -43,15 +43,15 @@ struct DictionaryTraining {
 
     private func makeDictionary() -> [UInt8]? {
         var content: [UInt8] = []
-        var teachers: [UInt8] = []
+        var trainingBytes: [UInt8] = []
         var counts: [Int] = []
-        var judges: [[UInt8]] = []
+        var validationSamples: [[UInt8]] = []
         for (index, sample) in samples.enumerated() {
             guard index % 2 == 0 else {
-                judges.append(sample)
+                validationSamples.append(sample)
                 continue
             }
-            teachers += sample
+            trainingBytes += sample
             counts.append(sample.count)
             // Blocks start with lengths and end with values, so take fragments from varying offsets to cover both.
             let byteCount: Int = min(
@@ -59,17 +59,17 @@ struct DictionaryTraining {
             let start: Int = (sample.count - byteCount) * (index + 1) / samples.count
             content += sample[start..<(start + byteCount)]
         }
-        guard judges.count >= 4 else { return nil }
+        guard validationSamples.count >= 4 else { return nil }
         var dictionary = [UInt8](repeating: 0, count: BlockDictionary.byteCountLimit)
         let parameters = ZDICT_params_t(compressionLevel: level, notificationLevel: 0, dictID: 0)
         let count: Int = dictionary.withUnsafeMutableBytes { target in
             ZDICT_finalizeDictionary(
-                target.baseAddress, target.count, content, content.count, teachers, counts, UInt32(counts.count),
+                target.baseAddress, target.count, content, content.count, trainingBytes, counts, UInt32(counts.count),
                 parameters)
         }
         guard ZDICT_isError(count) == 0 else { return nil }
         dictionary.removeLast(dictionary.count - count)
-        let (without, with): (Int, Int) = (compress(judges, nil), compress(judges, dictionary))
+        let (without, with): (Int, Int) = (compress(validationSamples, nil), compress(validationSamples, dictionary))
         return Double(with) <= Double(without) * DictionaryTraining.worthwhileShare ? dictionary : nil
     }
 

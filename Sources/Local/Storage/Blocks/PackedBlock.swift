@@ -69,7 +69,7 @@ struct RowShape {
     static let cellFlags: UInt8 = 0x07
     static let tombstone: UInt8 = 0x01
     static let expiring: UInt8 = 0x02
-    static let mortal: UInt8 = 0x03
+    static let deletedOrExpiring: UInt8 = 0x03
     static let ownTimestamp: UInt8 = 0x04
     static let cellByteCount = 3
     /// The size of the TTL plus the expiration time.
@@ -102,7 +102,7 @@ struct RowShape {
             guard cell & ~RowShape.cellFlags == 0 else { return nil }
             if cell & RowShape.ownTimestamp != 0 { byteCount += 8 }
             if cell & RowShape.expiring != 0 { byteCount += 4 }
-            if cell & RowShape.mortal != 0 { byteCount += 8 }
+            if cell & RowShape.deletedOrExpiring != 0 { byteCount += 8 }
             if cell & RowShape.tombstone == 0 { valueCount += 1 }
         }
         self.valueCount = valueCount

@@ -106,7 +106,7 @@ struct RowSplitter: ~Copyable {
 
     private static func timesByteCount(_ cell: UInt8) -> Int {
         (cell & RowShape.ownTimestamp != 0 ? 8 : 0) + (cell & RowShape.expiring != 0 ? 4 : 0)
-            + (cell & RowShape.mortal != 0 ? 8 : 0)
+            + (cell & RowShape.deletedOrExpiring != 0 ? 8 : 0)
     }
 
     /// Splits off the timestamp, TTL and expiration time of a cell. The caller has checked the input bounds.
@@ -124,7 +124,7 @@ struct RowSplitter: ~Copyable {
             lastTTL = ttl
             cursor += 4
         }
-        if cell & RowShape.mortal != 0 {
+        if cell & RowShape.deletedOrExpiring != 0 {
             let seconds = Int64(bigEndian: cursor.loadUnaligned(as: Int64.self))
             times.writeVint(seconds &- PackedBlock.expectedSeconds(timestamp: time, ttl: ttl))
             cursor += 8
@@ -151,8 +151,8 @@ struct RowSplitter: ~Copyable {
         guard start - vintByteCount(shape.count) == shapeEnds[number - 1] else { return false }  // the lengths differ
         return shapes.withUnsafeBytes { shapes in
             shape.withUnsafeBytes { shape in
-                guard let known = shapes.baseAddress, let wanted = shape.baseAddress else { return false }
-                return commonPrefix(known + start, wanted, shape.count) == shape.count
+                guard let known = shapes.baseAddress, let candidate = shape.baseAddress else { return false }
+                return commonPrefix(known + start, candidate, shape.count) == shape.count
             }
         }
     }

@@ -28,7 +28,7 @@ package final class AsyncSignal: Sendable {
     /// Returns once the event has been signaled.
     package func wait() async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
-            let isRung: Bool = state.withLock { state in
+            let wasSignaled: Bool = state.withLock { state in
                 if case .signaled = state {
                     state = .idle
                     return true
@@ -36,7 +36,7 @@ package final class AsyncSignal: Sendable {
                 state = .waiting(continuation)
                 return false
             }
-            if isRung { continuation.resume() }
+            if wasSignaled { continuation.resume() }
         }
     }
 }

@@ -127,16 +127,16 @@ public final class CommitLog: Sendable {
             outcome = .failure(error)
         }
         writer.stop()
-        let works: [any BackgroundWork] = background.withLock { works in
-            defer { works = [] }
-            return works
+        let tasks: [any BackgroundWork] = background.withLock { tasks in
+            defer { tasks = [] }
+            return tasks
         }
         segments.readState { $0.isClosed = true }
         segments.work.signal()
         segments.readiness.signal()
-        for work in works {
-            work.cancel()
-            await work.wait()
+        for task in tasks {
+            task.cancel()
+            await task.wait()
         }
         for shard in shards { await shard.loop.value { shard.writer = nil } }
         await segments.close()

@@ -123,7 +123,7 @@ public final class CommitLogShard: @unchecked Sendable {
             }
             store(mutation, next, checksumMask)
         } else {
-            try gather(mutation, next, checksumMask)
+            try bufferRecord(mutation, next, checksumMask)
         }
         position = next
         if isPeriodic { acknowledgeable = next }
@@ -153,12 +153,12 @@ public final class CommitLogShard: @unchecked Sendable {
     @inline(__always)
     private func writeRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
-        var room: ReservedBytes = buffered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeaderByteCount)
-        room.put(UInt32(truncatingIfNeeded: mutation.byteCount))
-        room.put(checksum ^ checksumMask)
-        room.put(mutation.unsafeBytes)
-        if isPeriodic { room.put(UInt64(0)) }
-        buffered.take(room)
+        var reserved: ReservedBytes = buffered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeaderByteCount)
+        reserved.put(UInt32(truncatingIfNeeded: mutation.byteCount))
+        reserved.put(checksum ^ checksumMask)
+        reserved.put(mutation.unsafeBytes)
+        if isPeriodic { reserved.put(UInt64(0)) }
+        buffered.take(reserved)
     }
 
     // MARK: Periodic
@@ -248,7 +248,7 @@ public final class CommitLogShard: @unchecked Sendable {
 
     // MARK: Batch and group
 
-    private func gather(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError) {
+    private func bufferRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError) {
         let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
         guard bufferedCount == 0 || buffered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
         writeRecord(mutation, position, checksumMask)

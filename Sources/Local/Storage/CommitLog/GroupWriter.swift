@@ -41,7 +41,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private let isStopped = Atomic(false)
     private let halted = AsyncSignal()
     private var halt: Halt = .drained
-    /// The shards whose `taken` records are being written, and the total size of their chunks.
+    /// The shards whose `dequeued` records are being written, and the total size of their chunks.
     private var group: [CommitLogShard] = []
     private var groupByteCount = 0
     /// The shard that is polled first. It rotates, because a group may not have space for all shards.
@@ -103,7 +103,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     func resume() {
         while !isStopped.load(ordering: .acquiring) {
             if !group.isEmpty { return write() }
-            if !isAbandoned, takeGroup() {
+            if !isAbandoned, collectGroup() {
                 #if PLANTS
                 if InjectedBug.isEnabled(.skipLogSync) {
                     notifyShards()
@@ -150,13 +150,13 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     }
 
     /// Collects as many records as fit in one write, shard by shard. Returns false if there are none.
-    private func takeGroup() -> Bool {
-        let room: Int = segments.options.segmentByteCount - LogFormat.firstChunkOffset - LogFormat.pageByteCount
+    private func collectGroup() -> Bool {
+        let capacity: Int = segments.options.segmentByteCount - LogFormat.firstChunkOffset - LogFormat.pageByteCount
         groupByteCount = 0
         for step in shards.indices {
             let shard: CommitLogShard = shards[(firstShard &+ step) % shards.count]
-            guard shard.outbox.take(within: group.isEmpty ? .max : room &- groupByteCount) else { continue }
-            groupByteCount &+= shard.outbox.taken.extent
+            guard shard.outbox.dequeue(within: group.isEmpty ? .max : capacity &- groupByteCount) else { continue }
+            groupByteCount &+= shard.outbox.dequeued.extent
             group.append(shard)
         }
         firstShard = (firstShard &+ 1) % shards.count
@@ -186,16 +186,16 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private func encode(_ byteCount: Int, _ segment: LogSegment, _ offset: Int, _ trustedFrom: UInt64) {
         for shard in group {
             let outbox: LogOutbox = shard.outbox
-            let used: Int = ChunkHeader.byteCount &+ outbox.taken.bytes.count
-            let extent: Int = shard === group.last ? byteCount &- bytes.count : outbox.taken.extent
+            let used: Int = ChunkHeader.byteCount &+ outbox.dequeued.bytes.count
+            let extent: Int = shard === group.last ? byteCount &- bytes.count : outbox.dequeued.extent
             let head = ChunkHeader(
                 kind: .exact, segment: segment.id, trustedFrom: trustedFrom, durableBefore: offset, byteCount: used,
-                firstPosition: outbox.taken.first, shard: shard.index, recordCount: outbox.taken.count,
+                firstPosition: outbox.dequeued.first, shard: shard.index, recordCount: outbox.dequeued.count,
                 extent: extent, previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
             head.write(to: &bytes)
-            bytes.write(outbox.taken.bytes.unsafeBytes)
+            bytes.write(outbox.dequeued.bytes.unsafeBytes)
             bytes.writeZeros(extent &- used)
-            segments.note(outbox.taken.tables, shard: shard.index, in: segment.id, isLeaving: false)
+            segments.note(outbox.dequeued.tables, shard: shard.index, in: segment.id, isLeaving: false)
         }
     }
 }

@@ -104,14 +104,14 @@ struct ChunkHeader: Equatable {
     }
 
     /// Reads a header, or returns nil if it is invalid or from another segment. The file may end before the chunk.
-    init?(_ bytes: RawSpan, segment wanted: UInt64) {
+    init?(_ bytes: RawSpan, segment expectedSegment: UInt64) {
         guard bytes.byteCount >= ChunkHeader.byteCount else { return nil }
         let head: RawSpan = bytes.extracting(0..<ChunkHeader.byteCount)
         // Check the magic first, because this runs for every sector past the end of the log.
         guard UInt32(bigEndian: unsafe head.unsafeLoadUnaligned(as: UInt32.self)) == ChunkHeader.magic else {
             return nil
         }
-        guard let read = try? ChunkHeader(checking: head), read.segment == wanted else { return nil }
+        guard let read = try? ChunkHeader(checking: head), read.segment == expectedSegment else { return nil }
         guard read.extent >= ChunkHeader.byteCount, read.extent % LogFormat.chunkAlignment == 0 else { return nil }
         guard read.byteCount >= ChunkHeader.byteCount, read.byteCount <= read.extent else { return nil }
         self = read

@@ -66,7 +66,7 @@ struct LogLedger: Sendable {
     }
 
     /// Removes the reusable segments and returns their IDs in ascending order.
-    mutating func takeClean() -> [UInt64] {
+    mutating func removeClean() -> [UInt64] {
         let clean: [UInt64] = entries.prefix(while: \.isClean).map(\.segment)
         entries.removeFirst(clean.count)
         return clean

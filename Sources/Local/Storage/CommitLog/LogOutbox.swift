@@ -3,7 +3,7 @@ import Synchronization
 
 /// Passes a shard's records to the writer. Buffers are swapped and reused, so it does not allocate.
 ///
-/// `Sendable` is unchecked because only the writer uses `taken`, and the lock protects everything else.
+/// `Sendable` is unchecked because only the writer uses `dequeued`, and the lock protects everything else.
 final class LogOutbox: @unchecked Sendable {
     /// Consecutive records of one shard, encoded as in a chunk.
     struct RecordBatch: ~Copyable {
@@ -24,7 +24,7 @@ final class LogOutbox: @unchecked Sendable {
 
     let limit: Int
     /// The records that the writer dequeued last.
-    private(set) var taken = RecordBatch()
+    private(set) var dequeued = RecordBatch()
     private let lock = Mutex<Void>(())
     private var waiting = RecordBatch()
     private var isInFlight = false
@@ -62,20 +62,20 @@ final class LogOutbox: @unchecked Sendable {
         }
     }
 
-    /// Moves the pending records to `taken`. Returns false if there are none or they exceed `room`.
-    func take(within room: Int) -> Bool {
+    /// Moves the pending records to `dequeued`. Returns false if there are none or they exceed `byteLimit`.
+    func dequeue(within byteLimit: Int) -> Bool {
         lock.withLock { _ in
-            guard waiting.count > 0, waiting.extent <= room else { return false }
-            taken.removeAll()
-            swap(&taken, &waiting)
+            guard waiting.count > 0, waiting.extent <= byteLimit else { return false }
+            dequeued.removeAll()
+            swap(&dequeued, &waiting)
             isInFlight = true
             return true
         }
     }
 
-    /// Marks the `taken` records as durable.
+    /// Marks the `dequeued` records as durable.
     func markDurable() {
-        durableValue.store(taken.first.value &+ UInt64(taken.count) &- 1, ordering: .releasing)
+        durableValue.store(dequeued.first.value &+ UInt64(dequeued.count) &- 1, ordering: .releasing)
         lock.withLock { _ in isInFlight = false }
     }
 

@@ -5,6 +5,7 @@ import Primitives
 ///
 /// All readable records are delivered. Unreadable regions are classified at the end, once all durability evidence is
 /// known. A region that was once durable is corrupt. Any other is a torn write that was never acknowledged.
+/// `ChunkHeader.Kind` defines exact and open chunks.
 package struct LogReplay: ~Copyable {
     /// Mutations of one chunk.
     package struct Batch: Sendable {
@@ -43,9 +44,9 @@ package struct LogReplay: ~Copyable {
         /// Corruption that was skipped because of the failure policy.
         package internal(set) var corruptions: [StorageError] = []
         /// The entry of `corruptions` that reports a missing or incomplete commit log, as opposed to corrupt bytes.
-        package internal(set) var absence: StorageError?
+        package internal(set) var missingLogError: StorageError?
         /// Anomalies that caused no data loss.
-        package internal(set) var remarks: [String] = []
+        package internal(set) var notices: [String] = []
         /// A message for each corruption.
         package var warnings: [String] {
             corruptions.map { corruption in
@@ -73,7 +74,7 @@ package struct LogReplay: ~Copyable {
 
     /// An unreadable region.
     struct UnreadableRegion {
-        var place: SegmentOffset
+        var location: SegmentOffset
         /// Nil if even the chunk header was unreadable.
         var openChunkShard: Int?
         var reason: String
@@ -99,7 +100,7 @@ package struct LogReplay: ~Copyable {
         let segments: [UInt64] = try await replay.segmentIDs()
         if let loss = known?.loss(in: segments, of: options.directory) {
             replay.losses.append(loss)
-            replay.outcome.absence = loss
+            replay.outcome.missingLogError = loss
         }
         for id in segments { try await replay.read(id, deliver) }
         replay.checkSegmentLengths(known)
@@ -163,83 +164,83 @@ package struct LogReplay: ~Copyable {
         _ id: UInt64, _ window: inout SegmentWindow, _ deliver: (Batch) async throws(StorageError) -> Void
     ) async throws(StorageError) {
         var offset: Int = LogFormat.firstChunkOffset
-        var isLost = false
+        var isInUnreadableRegion = false
         lengths.begin(id, byteCount: window.byteCount)
         while offset + ChunkHeader.byteCount <= window.byteCount {
             try await window.load(ChunkHeader.byteCount, at: offset)
-            guard let head = window.head(at: offset, segment: id) else {
-                if !isLost { recordUnreadable(SegmentOffset(segment: id, offset: offset), "a chunk is missing") }
-                isLost = true
+            guard let header = window.header(at: offset, segment: id) else {
+                if !isInUnreadableRegion { recordUnreadable(SegmentOffset(segment: id, offset: offset), "a chunk is missing") }
+                isInUnreadableRegion = true
                 offset += LogFormat.chunkAlignment
                 continue
             }
-            isLost = false
-            evidence.add(head)
-            try await window.load(head.byteCount, at: offset)
-            var (batch, isWhole): (Batch, Bool) = readRecords(head, at: offset, window)
-            lengths.add(head, at: offset, isWhole: isWhole)
+            isInUnreadableRegion = false
+            evidence.add(header)
+            try await window.load(header.byteCount, at: offset)
+            var (batch, isIntact): (Batch, Bool) = readRecords(header, at: offset, window)
+            lengths.add(header, at: offset, isIntact: isIntact)
             // Failed writes are retried, so a record may appear twice.
-            let known: LogPosition = delivered[head.shard] ?? .start
-            if let first = batch.records.first, first.position <= known {
-                batch.records.removeAll { $0.position <= known }
+            let lastDelivered: LogPosition = delivered[header.shard] ?? .start
+            if let first = batch.records.first, first.position <= lastDelivered {
+                batch.records.removeAll { $0.position <= lastDelivered }
             }
             if let last = batch.records.last {
-                delivered[head.shard] = last.position
+                delivered[header.shard] = last.position
                 outcome.mutationCount += batch.records.count
                 outcome.lastPosition = max(outcome.lastPosition, last.position)
                 try await deliver(batch)
             }
-            offset += head.extent
+            offset += header.extent
         }
     }
 
     /// Reads a chunk's records from the window, up to the first incomplete one, and reports whether it was intact.
     private mutating func readRecords(
-        _ head: ChunkHeader, at start: Int, _ window: borrowing SegmentWindow
-    ) -> (Batch, isWhole: Bool) {
-        var batch = Batch(shard: head.shard, bytes: window.bytes, records: [])
+        _ header: ChunkHeader, at start: Int, _ window: borrowing SegmentWindow
+    ) -> (Batch, isIntact: Bool) {
+        var batch = Batch(shard: header.shard, bytes: window.bytes, records: [])
         let bytes: RawSpan = window.bytes.span.bytes
         let base: Int = start - window.offset
-        let end: Int = min(base + head.byteCount, bytes.byteCount)
+        let end: Int = min(base + header.byteCount, bytes.byteCount)
         var offset: Int = base + ChunkHeader.byteCount
-        var position: LogPosition = head.firstPosition
-        var ending: RecordEnding = .missing
+        var position: LogPosition = header.firstPosition
+        var ending: RecordReadResult = .missing
         reading: while offset + LogFormat.recordHeaderByteCount <= end {
-            switch LogReplay.record(bytes, at: offset, end: end, position, shard: head.shard) {
+            switch LogReplay.record(bytes, at: offset, end: end, position, shard: header.shard) {
             case .record(let byteCount):
-                let place: Int = offset + LogFormat.recordHeaderByteCount
-                batch.records.append(Batch.Record(position: position, offset: place, byteCount: byteCount))
-                offset = place + byteCount
+                let payloadOffset: Int = offset + LogFormat.recordHeaderByteCount
+                batch.records.append(Batch.Record(position: position, offset: payloadOffset, byteCount: byteCount))
+                offset = payloadOffset + byteCount
                 position = LogPosition(position.value &+ 1)
             case .group(let byteCount, let members):
-                let place: Int = offset + LogFormat.recordHeaderByteCount
+                let payloadOffset: Int = offset + LogFormat.recordHeaderByteCount
                 batch.records += members.map {
-                    Batch.Record(position: position, offset: place + $0.lowerBound, byteCount: $0.count)
+                    Batch.Record(position: position, offset: payloadOffset + $0.lowerBound, byteCount: $0.count)
                 }
-                offset = place + byteCount
+                offset = payloadOffset + byteCount
                 position = LogPosition(position.value &+ 1)
             case let other:
                 ending = other
                 break reading
             }
         }
-        let place = SegmentOffset(segment: head.segment, offset: start + offset - base)
-        switch head.kind {
+        let location = SegmentOffset(segment: header.segment, offset: start + offset - base)
+        switch header.kind {
         case .exact:
-            if position.value &- head.firstPosition.value == UInt64(head.recordCount) { return (batch, true) }
-            recordUnreadable(place, "a record does not match its checksum")
+            if position.value &- header.firstPosition.value == UInt64(header.recordCount) { return (batch, true) }
+            recordUnreadable(location, "a record does not match its checksum")
             return (batch, false)
         case .open:
             if case .endOfChunk = ending { return (batch, true) }
             let isEmpty: Bool = if case .empty = ending { true } else { false }
             let reason: String = isEmpty ? "records are missing" : "a record does not match its checksum"
-            unreadableRegions.append(UnreadableRegion(place: place, openChunkShard: head.shard, reason: reason))
+            unreadableRegions.append(UnreadableRegion(location: location, openChunkShard: header.shard, reason: reason))
             if !isEmpty { outcome.tornCount += 1 }
             return (batch, isEmpty)
         }
     }
 
-    private enum RecordEnding {
+    private enum RecordReadResult {
         case record(byteCount: Int)
         case group(byteCount: Int, members: [Range<Int>])
         /// Zeros: nothing has been written here yet.
@@ -251,7 +252,7 @@ package struct LogReplay: ~Copyable {
 
     private static func record(
         _ bytes: RawSpan, at offset: Int, end: Int, _ position: LogPosition, shard: Int
-    ) -> RecordEnding {
+    ) -> RecordReadResult {
         let length = UInt32(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self))
         let stored = UInt32(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset + 4, as: UInt32.self))
         if length == 0 { return stored == 0 ? .empty : .broken }
@@ -270,8 +271,8 @@ package struct LogReplay: ~Copyable {
         return .group(byteCount: Int(length), members: members)
     }
 
-    private mutating func recordUnreadable(_ place: SegmentOffset, _ reason: String) {
-        unreadableRegions.append(UnreadableRegion(place: place, openChunkShard: nil, reason: reason))
+    private mutating func recordUnreadable(_ location: SegmentOffset, _ reason: String) {
+        unreadableRegions.append(UnreadableRegion(location: location, openChunkShard: nil, reason: reason))
     }
 
     /// Checks for missing or truncated segments, which neither a process crash nor a power failure can cause.
@@ -281,15 +282,15 @@ package struct LogReplay: ~Copyable {
             if finding.isLoss {
                 losses.append(.damaged(file: path, offset: finding.offset, reason: finding.reason))
             } else {
-                outcome.remarks.append("\(path): \(finding.reason)")
+                outcome.notices.append("\(path): \(finding.reason)")
             }
         }
     }
 
     private mutating func classifyUnreadableRegions(_ policy: CommitLogOptions.FailurePolicy) throws(StorageError) {
-        for suspicion in unreadableRegions where evidence.wasDurable(suspicion) {
-            let path: String = directory + "/" + LogFormat.segmentName(suspicion.place.segment)
-            losses.append(.damaged(file: path, offset: suspicion.place.offset, reason: suspicion.reason))
+        for region in unreadableRegions where evidence.wasDurable(region) {
+            let path: String = directory + "/" + LogFormat.segmentName(region.location.segment)
+            losses.append(.damaged(file: path, offset: region.location.offset, reason: region.reason))
         }
         if policy != .ignore, let first = losses.first { throw first }
         outcome.corruptions = losses
@@ -302,23 +303,23 @@ struct DurabilityEvidence {
     private var chunksBefore: [UInt64: Int] = [:]
     /// Per segment: the end of its chunks, if the next segment records it.
     private var ends: [UInt64: Int] = [:]
-    /// Per `trustedFrom` value: all chunks of the trusted segments before this segment were durable.
-    private var wholeBefore: [UInt64: UInt64] = [:]
+    /// All chunks of the segments in `key..<value` were durable. The key is a `ChunkHeader.trustedFrom`.
+    private var syncedBefore: [UInt64: UInt64] = [:]
     /// Per `trustedFrom` value and shard: all of the shard's records before this location were durable.
     private var recordsBefore: [[UInt64]: SegmentOffset] = [:]
 
-    mutating func add(_ head: ChunkHeader) {
-        addEnd(beforeSegment: head.segment, head.previousEnd)
+    mutating func add(_ header: ChunkHeader) {
+        addEnd(beforeSegment: header.segment, header.previousEnd)
         // An open chunk's header is written before anything is durable, so it proves nothing more.
-        guard head.kind == .exact else { return }
-        addChunks(head.segment, before: head.durableBefore)
-        addWhole(from: head.trustedFrom, before: head.segment)
+        guard header.kind == .exact else { return }
+        addChunks(header.segment, before: header.durableBefore)
+        addSyncedSegments(from: header.trustedFrom, before: header.segment)
     }
 
     mutating func add(_ mark: SyncMark) {
         addEnd(beforeSegment: mark.segment, mark.previousEnd)
-        addChunks(mark.segment, before: mark.headsBefore)
-        addWhole(from: mark.trustedFrom, before: mark.segment)
+        addChunks(mark.segment, before: mark.headersDurableBefore)
+        addSyncedSegments(from: mark.trustedFrom, before: mark.segment)
         for (shard, end) in mark.ends.enumerated() {
             let key: [UInt64] = [mark.trustedFrom, UInt64(shard)]
             recordsBefore[key] = max(recordsBefore[key] ?? end, end)
@@ -333,23 +334,23 @@ struct DurabilityEvidence {
         if offset > 0, segment > 0 { ends[segment - 1] = max(ends[segment - 1] ?? 0, offset) }
     }
 
-    private mutating func addWhole(from first: UInt64, before segment: UInt64) {
-        wholeBefore[first] = max(wholeBefore[first] ?? 0, segment)
+    private mutating func addSyncedSegments(from first: UInt64, before segment: UInt64) {
+        syncedBefore[first] = max(syncedBefore[first] ?? 0, segment)
     }
 
     /// Returns the end of a segment's chunks as recorded by the next segment, or 0 if unknown.
     func end(of segment: UInt64) -> Int { ends[segment] ?? 0 }
 
     /// Whether the unreadable region was once durable.
-    func wasDurable(_ suspicion: LogReplay.UnreadableRegion) -> Bool {
-        let place: SegmentOffset = suspicion.place
-        guard let shard = suspicion.openChunkShard else {
-            if place.offset < chunksBefore[place.segment] ?? 0 { return true }
-            let isWhole: Bool = wholeBefore.contains { $0.key <= place.segment && place.segment < $0.value }
-            return isWhole && place.offset < ends[place.segment] ?? 0
+    func wasDurable(_ region: LogReplay.UnreadableRegion) -> Bool {
+        let location: SegmentOffset = region.location
+        guard let shard = region.openChunkShard else {
+            if location.offset < chunksBefore[location.segment] ?? 0 { return true }
+            let isSynced: Bool = syncedBefore.contains { $0.key <= location.segment && location.segment < $0.value }
+            return isSynced && location.offset < ends[location.segment] ?? 0
         }
         return recordsBefore.contains { entry in
-            entry.key[1] == UInt64(shard) && entry.key[0] <= place.segment && place < entry.value
+            entry.key[1] == UInt64(shard) && entry.key[0] <= location.segment && location < entry.value
         }
     }
 }
@@ -387,7 +388,7 @@ struct SegmentWindow: ~Copyable {
     }
 
     /// Returns the chunk header at a file offset inside the window.
-    func head(at start: Int, segment: UInt64) -> ChunkHeader? {
+    func header(at start: Int, segment: UInt64) -> ChunkHeader? {
         let first: Int = start - offset
         guard first >= 0, first + ChunkHeader.byteCount <= bytes.count else { return nil }
         let span: RawSpan = bytes.span.bytes.extracting(first..<(first + ChunkHeader.byteCount))

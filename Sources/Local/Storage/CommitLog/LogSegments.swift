@@ -15,7 +15,7 @@ final class LogSegments: Sendable {
         /// The prepared segments that follow the active one, ascending.
         var spares: [LogSegment] = []
         /// The times of the recent segment rolls.
-        var rolls: [UInt64] = []
+        var rollTimesNanoseconds: [UInt64] = []
         /// Full segments that are not clean yet.
         var sealed: [LogSegment] = []
         /// Segments whose files can be recycled.
@@ -35,7 +35,7 @@ final class LogSegments: Sendable {
         var lastFlushRequest: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)
         var nextID: UInt64
         /// The error from the last attempt to create a segment.
-        var shortage: StorageError?
+        var allocationFailure: StorageError?
         var failure: StorageError?
         var isClosed = false
     }
@@ -84,14 +84,14 @@ final class LogSegments: Sendable {
     /// - Parameter holds: whether the caller fills chunks incrementally. It then holds the result until `release`.
     func segment(after full: UInt64?, holds: Bool) throws(StorageError) -> LogSegment {
         do throws(StorageError) {
-            return try takeSegment(after: full, holds: holds)
+            return try activateSpare(after: full, holds: holds)
         } catch {
-            if let shortage = readState({ $0.shortage }) { health.setWriteRejection(.log, shortage) }
+            if let allocationFailure = readState({ $0.allocationFailure }) { health.setWriteRejection(.log, allocationFailure) }
             throw error
         }
     }
 
-    private func takeSegment(after full: UInt64?, holds: Bool) throws(StorageError) -> LogSegment {
+    private func activateSpare(after full: UInt64?, holds: Bool) throws(StorageError) -> LogSegment {
         try withState { state throws(StorageError) in
             if let failure = state.failure { throw failure }
             if state.isClosed { throw .closed }
@@ -99,13 +99,13 @@ final class LogSegments: Sendable {
                 if holds { state.ledger.hold(active.id) }
                 return active
             }
-            guard let next = state.spares.first else { throw state.shortage ?? .overloaded }
+            guard let next = state.spares.first else { throw state.allocationFailure ?? .overloaded }
             if let old = state.active {
                 old.seal()
                 state.ledger.seal(old.id)
                 state.sealed.append(old)
                 if old.id >= state.trustedFrom { next.follow(old) }
-                state.rolls.append(host.time.monotonicNanoseconds)
+                state.rollTimesNanoseconds.append(host.time.monotonicNanoseconds)
             }
             state.spares.removeFirst()
             state.active = next
@@ -184,7 +184,7 @@ final class LogSegments: Sendable {
     }
 
     private static func collectClean(_ state: inout State) {
-        let clean: [UInt64] = state.ledger.takeClean()
+        let clean: [UInt64] = state.ledger.removeClean()
         guard !clean.isEmpty else { return }
         state.clean += state.sealed.filter { clean.contains($0.id) }
         state.sealed.removeAll { clean.contains($0.id) }
@@ -202,7 +202,7 @@ final class LogSegments: Sendable {
             _ = try segment(after: nil, holds: false)
         } catch {
             guard case .outOfSpace = error else { throw error }
-            readState { $0.shortage = error }
+            readState { $0.allocationFailure = error }
             health.setWriteRejection(.log, error)
             work.signal()
         }
@@ -226,7 +226,7 @@ final class LogSegments: Sendable {
                 await removeSurplus()
                 requestFlushes()
             } catch {
-                readState { $0.shortage = error }
+                readState { $0.allocationFailure = error }
                 readiness.signal()
                 if case .outOfSpace = error { requestFlushes(isFull: true) }
                 // Space may become available at any time, and polling once a second is cheap.
@@ -240,30 +240,30 @@ final class LogSegments: Sendable {
     private static let spareLimit: (nanoseconds: UInt64, count: Int) = (4_000_000_000, 8)
 
     /// The number of clean segments kept equals the number filled within this period.
-    private static let keptNanoseconds: UInt64 = 30_000_000_000
+    private static let retentionNanoseconds: UInt64 = 30_000_000_000
 
     /// Returns how many spares to keep ready. Creating one is slow on a busy disk, and writes stall without one.
     private func spareCount(_ state: inout State) -> Int {
         let now: UInt64 = host.time.monotonicNanoseconds
-        state.rolls.removeAll { now &- $0 > LogSegments.keptNanoseconds }
+        state.rollTimesNanoseconds.removeAll { now &- $0 > LogSegments.retentionNanoseconds }
         let maximumSpareCount: Int = min(
             LogSegments.spareLimit.count, options.totalByteCount / options.segmentByteCount / 4)
-        return max(1, min(maximumSpareCount, state.rolls.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
+        return max(1, min(maximumSpareCount, state.rollTimesNanoseconds.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
     }
 
     /// Prepares a spare segment unless there are enough, and returns whether it did. The oldest clean segment is
     /// recycled first, so that file names disappear in order.
     private func prepare() async throws(StorageError) -> Bool {
-        let wanted: (id: UInt64, old: LogSegment?)? = readState { state in
+        let planned: (id: UInt64, old: LogSegment?)? = readState { state in
             guard state.spares.count < spareCount(&state), !state.isClosed else { return nil }
-            return (state.nextID, LogSegments.takeUnlisted(&state))
+            return (state.nextID, LogSegments.popUnlisted(&state))
         }
-        guard let wanted else { return false }
-        let path: String = options.directory + "/" + LogFormat.segmentName(wanted.id)
+        guard let planned else { return false }
+        let path: String = options.directory + "/" + LogFormat.segmentName(planned.id)
         let file: any LogFile
-        var left: LogSegment? = wanted.old
+        var left: LogSegment? = planned.old
         do throws(DiskError) {
-            if let old = wanted.old {
+            if let old = planned.old {
                 if old.path != path { try await host.disk.rename(old.path, to: path) }
                 left = LogSegment(id: old.id, path: path, file: old.file, byteCount: old.byteCount)
                 file = old.file
@@ -272,7 +272,7 @@ final class LogSegments: Sendable {
                 file = try await host.disk.openLog(path, byteCount: options.segmentByteCount, access: access)
             }
             // Skip this for an idle commit log, to save memory.
-            if options.isPeriodic, readState({ !$0.rolls.isEmpty }) { await file.makeReady(0..<file.byteCount) }
+            if options.isPeriodic, readState({ !$0.rollTimesNanoseconds.isEmpty }) { await file.makeReady(0..<file.byteCount) }
             // The directory entry must be durable before the segment holds any acknowledged write.
             try await host.disk.syncDirectory(options.directory)
         } catch {
@@ -281,9 +281,9 @@ final class LogSegments: Sendable {
         }
         readState { state in
             state.spares.append(
-                LogSegment(id: wanted.id, path: path, file: file, byteCount: options.segmentByteCount))
-            state.nextID = wanted.id + 1
-            state.shortage = nil
+                LogSegment(id: planned.id, path: path, file: file, byteCount: options.segmentByteCount))
+            state.nextID = planned.id + 1
+            state.allocationFailure = nil
         }
         if readState({ $0.failure == nil }) { health.setWriteRejection(.log, nil) }
         readiness.signal()
@@ -294,18 +294,18 @@ final class LogSegments: Sendable {
     /// frees many at once, and a new segment must first be zero-filled, on disk or in memory.
     private func hasSurplus(_ state: inout State) -> Bool {
         // Flushes start only at the limit, so a busy commit log regularly grows beyond it.
-        let room: Int =
+        let headroom: Int =
             2 * (options.totalByteCount / options.segmentByteCount) - state.sealed.count - state.spares.count
-        return state.clean.count > max(spareCount(&state), min(state.rolls.count, room))
+        return state.clean.count > max(spareCount(&state), min(state.rollTimesNanoseconds.count, headroom))
     }
 
     /// Schedules another check for surplus segments, for when the commit log may have become idle.
-    private func watchSurplus() {
+    private func scheduleSurplusCheck() {
         readState { state in
-            guard state.clean.count > 1, !state.rolls.isEmpty, state.surplusTimer == nil, !state.isClosed else {
+            guard state.clean.count > 1, !state.rollTimesNanoseconds.isEmpty, state.surplusTimer == nil, !state.isClosed else {
                 return
             }
-            state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.keptNanoseconds)) { [self] in
+            state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.retentionNanoseconds)) { [self] in
                 readState { $0.surplusTimer = nil }
                 work.signal()
             }
@@ -313,8 +313,8 @@ final class LogSegments: Sendable {
     }
 
     private func removeSurplus() async {
-        defer { watchSurplus() }
-        while let old = readState({ hasSurplus(&$0) ? LogSegments.takeUnlisted(&$0) : nil }) {
+        defer { scheduleSurplusCheck() }
+        while let old = readState({ hasSurplus(&$0) ? LogSegments.popUnlisted(&$0) : nil }) {
             await old.file.close()
             // A file that cannot be removed holds only flushed data, and the next start removes it. Each removal is
             // made durable before the next, so that a crash leaves no gap.
@@ -325,7 +325,7 @@ final class LogSegments: Sendable {
         }
     }
 
-    private static func takeUnlisted(_ state: inout State) -> LogSegment? {
+    private static func popUnlisted(_ state: inout State) -> LogSegment? {
         guard let oldest = state.clean.first, oldest.id < state.listed?.firstSegment ?? .max else { return nil }
         return state.clean.removeFirst()
     }
@@ -360,15 +360,15 @@ final class LogSegments: Sendable {
             let count: Int =
                 state.sealed.count + min(1, state.clean.count) + (state.active == nil ? 0 : 1)
                 + max(0, state.spares.count - 1)
-            let isTooMuch: Bool =
+            let isOverLimit: Bool =
                 count * options.segmentByteCount > options.totalByteCount
                 || state.ledger.blockedCleanCount >= LogSegments.blockedCleanLimit
-            guard isTooMuch || isFull else { return [] }
+            guard isOverLimit || isFull else { return [] }
             let (segment, now): (UInt64?, UInt64) = (state.sealed.first?.id, host.time.monotonicNanoseconds)
             let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
-            let isAsked: Bool =
+            let isAlreadyRequested: Bool =
                 state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
-            if isAsked, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
+            if isAlreadyRequested, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
             {
                 return []
             }

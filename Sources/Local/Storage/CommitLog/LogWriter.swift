@@ -53,7 +53,7 @@ final class LogWriter: Sendable {
     /// - Throws: any failure that occurred meanwhile, even if the commit log recovers from it.
     func flush() async throws(StorageError) {
         if options.isPeriodic { return try await flushStores() }
-        let formerFailures: Int = state.withLock { $0.failureCount }
+        let initialFailureCount: Int = state.withLock { $0.failureCount }
         while true {
             var isDone = true
             for shard in shards {
@@ -61,7 +61,7 @@ final class LogWriter: Sendable {
                 if !isHandedOver || shard.outbox.isBusy { isDone = false }
             }
             if let failure = segments.readState({ $0.failure }) { throw failure }
-            if let failure = state.withLock({ $0.failureCount > formerFailures ? $0.lastFailure : nil }) {
+            if let failure = state.withLock({ $0.failureCount > initialFailureCount ? $0.lastFailure : nil }) {
                 throw failure
             }
             if isDone { return }
@@ -127,7 +127,7 @@ final class LogWriter: Sendable {
     /// - Returns: whether the commit log has stopped.
     @discardableResult
     private func failed(_ error: StorageError) -> Bool {
-        let isFinal: Bool = options.failurePolicy != .ignore && !LogWriter.isShortage(error)
+        let isFinal: Bool = options.failurePolicy != .ignore && !LogWriter.isOutOfSpace(error)
         if isFinal { segments.fail(error) }
         segments.health.report(.logFailed(error, isFinal: isFinal))
         state.withLock { state in
@@ -138,7 +138,7 @@ final class LogWriter: Sendable {
         return isFinal
     }
 
-    private static func isShortage(_ error: StorageError) -> Bool {
+    private static func isOutOfSpace(_ error: StorageError) -> Bool {
         if case .outOfSpace = error { return true }
         return false
     }
@@ -211,7 +211,7 @@ final class LogWriter: Sendable {
         }
         let mark = SyncMark(
             segment: active.id, trustedFrom: max(before.trustedFrom, segments.readState { $0.syncedFrom }),
-            number: number, headsBefore: before.end,
+            number: number, headersDurableBefore: before.end,
             previousEnd: active.previousEnd, ends: ends)
         var writer = ByteWriter(capacity: SyncMark.slotByteCount)
         mark.write(to: &writer)

@@ -26,7 +26,7 @@ struct OrphanedLog {
     /// Moves the segments to a subdirectory. Call it before creating a data directory.
     ///
     /// - Returns: a message for the operator, or nil if there were no segments.
-    func setAside() async throws(StorageError) -> String? {
+    func moveAside() async throws(StorageError) -> String? {
         let names: [String] = try await list()
         let segments: [String] = names.filter { LogFormat.segmentID($0) != nil }
         let folder: String = "\(OrphanedLog.prefix)\(host.time.wallMicroseconds / 1_000)"

@@ -20,7 +20,7 @@ struct SegmentLengths {
         var declaredByteCount = 0
         /// The end of the last chunk, and whether all its records and its terminator were found.
         var end = 0
-        var isLastWhole = false
+        var isLastChunkIntact = false
     }
 
     /// Ascending.
@@ -31,11 +31,11 @@ struct SegmentLengths {
     }
 
     /// Adds the next chunk of the segment most recently passed to `begin`.
-    mutating func add(_ head: ChunkHeader, at offset: Int, isWhole: Bool) {
+    mutating func add(_ header: ChunkHeader, at offset: Int, isIntact: Bool) {
         guard let last = entries.indices.last else { return }
-        entries[last].declaredByteCount = max(entries[last].declaredByteCount, head.segmentByteCount)
-        entries[last].end = offset + head.extent
-        entries[last].isLastWhole = isWhole
+        entries[last].declaredByteCount = max(entries[last].declaredByteCount, header.segmentByteCount)
+        entries[last].end = offset + header.extent
+        entries[last].isLastChunkIntact = isIntact
     }
 
     /// - Parameter location: lists the segments that are known to have been fully created.
@@ -62,12 +62,12 @@ struct SegmentLengths {
     }
 
     private static func finding(_ entry: Entry, nextSays end: Int) -> Finding? {
-        let wanted: Int = max(entry.declaredByteCount, entry.end, end)
-        guard entry.byteCount < wanted else { return nil }
-        let size: String = entry.declaredByteCount > 0 ? "\(wanted)" : "at least \(wanted)"
+        let expectedByteCount: Int = max(entry.declaredByteCount, entry.end, end)
+        guard entry.byteCount < expectedByteCount else { return nil }
+        let size: String = entry.declaredByteCount > 0 ? "\(expectedByteCount)" : "at least \(expectedByteCount)"
         let reason: String = "the file has \(entry.byteCount) bytes, and had \(size)"
         // Only unused space in the last chunk was cut off. Only the next segment can prove that no chunk followed.
-        let isComplete: Bool = entry.end > entry.byteCount && entry.isLastWhole && end > 0 && end <= entry.end
+        let isComplete: Bool = entry.end > entry.byteCount && entry.isLastChunkIntact && end > 0 && end <= entry.end
         if isComplete {
             return Finding(segment: entry.segment, reason: reason + "; no record of it is missing", isLoss: false)
         }

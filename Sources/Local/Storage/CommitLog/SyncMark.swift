@@ -28,8 +28,8 @@ struct SyncMark: Equatable {
     /// The sequence number of the mark within a process run.
     var number: UInt64
     /// All chunks of the segment that start before this offset are present.
-    var headsBefore: Int
-    /// Like `headsBefore`, for the previous segment. 0 if that segment is untrusted.
+    var headersDurableBefore: Int
+    /// Like `headersDurableBefore`, for the previous segment. 0 if that segment is untrusted.
     var previousEnd: Int
     /// The end of each shard's last record. All earlier records are present.
     var ends: [SegmentOffset]
@@ -42,11 +42,11 @@ struct SyncMark: Equatable {
         writer.write(segment)
         writer.write(trustedFrom)
         writer.write(number)
-        writer.write(UInt32(truncatingIfNeeded: headsBefore))
+        writer.write(UInt32(truncatingIfNeeded: headersDurableBefore))
         writer.write(UInt32(truncatingIfNeeded: previousEnd))
-        let told: Int = min(ends.count, SyncMark.shardLimit)
-        writer.write(UInt16(truncatingIfNeeded: told))
-        for end in ends.prefix(told) {
+        let endCount: Int = min(ends.count, SyncMark.shardLimit)
+        writer.write(UInt16(truncatingIfNeeded: endCount))
+        for end in ends.prefix(endCount) {
             writer.write(end.segment)
             writer.write(UInt32(truncatingIfNeeded: end.offset))
         }
@@ -55,31 +55,31 @@ struct SyncMark: Equatable {
     }
 
     init(
-        segment: UInt64, trustedFrom: UInt64, number: UInt64, headsBefore: Int, previousEnd: Int, ends: [SegmentOffset]
+        segment: UInt64, trustedFrom: UInt64, number: UInt64, headersDurableBefore: Int, previousEnd: Int, ends: [SegmentOffset]
     ) {
         self.segment = segment
         self.trustedFrom = trustedFrom
         self.number = number
-        self.headsBefore = headsBefore
+        self.headersDurableBefore = headersDurableBefore
         self.previousEnd = previousEnd
         self.ends = ends
     }
 
     /// Reads a slot. Throws if it holds no valid mark of this segment.
-    init(_ slot: RawSpan, segment wanted: UInt64) throws(DecodingError) {
+    init(_ slot: RawSpan, segment expectedSegment: UInt64) throws(DecodingError) {
         var reader = ByteReader(slot)
         let magic: UInt32 = try reader.readUInt32()
         self.segment = try reader.readUInt64()
-        guard magic == SyncMark.magic, segment == wanted else { throw .invalid(offset: 0, what: "not a mark") }
+        guard magic == SyncMark.magic, segment == expectedSegment else { throw .invalid(offset: 0, what: "not a mark") }
         self.trustedFrom = try reader.readUInt64()
         self.number = try reader.readUInt64()
-        self.headsBefore = Int(try reader.readUInt32())
+        self.headersDurableBefore = Int(try reader.readUInt32())
         self.previousEnd = Int(try reader.readUInt32())
         let count = Int(try reader.readUInt16())
         self.ends = []
         for _ in 0..<count {
-            let place: UInt64 = try reader.readUInt64()
-            ends.append(SegmentOffset(segment: place, offset: Int(try reader.readUInt32())))
+            let endSegment: UInt64 = try reader.readUInt64()
+            ends.append(SegmentOffset(segment: endSegment, offset: Int(try reader.readUInt32())))
         }
         let computed: UInt32 = Checksum.crc32c(slot.extracting(0..<reader.offset))
         let offset: Int = reader.offset

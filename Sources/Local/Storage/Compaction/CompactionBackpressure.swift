@@ -25,18 +25,18 @@ package struct CompactionBackpressure: Sendable, Equatable {
         defer { lastDepth = depth }
         guard depth >= CompactionBackpressure.throttleDepth else {
             // Raise the rate gradually, to avoid oscillation.
-            guard let pace = bytesPerSecond, depth > CompactionBackpressure.throttleDepth / 2 else {
+            guard let rate = bytesPerSecond, depth > CompactionBackpressure.throttleDepth / 2 else {
                 bytesPerSecond = nil
                 return
             }
-            bytesPerSecond = pace * 1.05
+            bytesPerSecond = rate * 1.05
             return
         }
         let written: Double = Double(writtenByteCount) * Double(CompactionBackpressure.updatesPerSecond)
-        let pace: Double = bytesPerSecond ?? max(written, CompactionBackpressure.minimumBytesPerSecond * 16)
+        let rate: Double = bytesPerSecond ?? max(written, CompactionBackpressure.minimumBytesPerSecond * 16)
         // A depth far above the limit must shrink. A depth near the limit only must not grow.
         let isFar: Bool = depth >= CompactionBackpressure.throttleDepth * 2
         let factor: Double = depth > lastDepth ? (isFar ? 0.5 : 0.8) : (isFar ? 0.95 : 1)
-        bytesPerSecond = max(CompactionBackpressure.minimumBytesPerSecond, pace * factor)
+        bytesPerSecond = max(CompactionBackpressure.minimumBytesPerSecond, rate * factor)
     }
 }

@@ -108,15 +108,15 @@ struct OverlapSet {
 
     /// Returns a token that is covered by the most ranges, and their number.
     private static func deepest(_ files: [ClosedRange<Token>]) -> (token: Token, depth: Int) {
-        let firsts: [Token] = files.map(\.lowerBound).sorted()
-        let lasts: [Token] = files.map(\.upperBound).sorted()
-        var most: (token: Token, depth: Int) = (.minimum, 0)
+        let firstTokens: [Token] = files.map(\.lowerBound).sorted()
+        let lastTokens: [Token] = files.map(\.upperBound).sorted()
+        var peak: (token: Token, depth: Int) = (.minimum, 0)
         var ended = 0
-        for (begun, first) in firsts.enumerated() {
-            while lasts[ended] < first { ended += 1 }
-            if begun + 1 - ended > most.depth { most = (first, begun + 1 - ended) }
+        for (index, first) in firstTokens.enumerated() {
+            while lastTokens[ended] < first { ended += 1 }
+            if index + 1 - ended > peak.depth { peak = (first, index + 1 - ended) }
         }
-        return most
+        return peak
     }
 
     /// Returns the largest group of SSTables that cover a common token.

@@ -52,12 +52,12 @@ package struct CompactionOptions: Sendable, Equatable {
     ///
     /// - Parameter all: every live SSTable, including those that are not eligible.
     package func tombstonePicks(
-        _ files: [CompactionCandidate], among all: [CompactionCandidate], _ scene: CompactionContext
+        _ files: [CompactionCandidate], among all: [CompactionCandidate], _ context: CompactionContext
     ) -> [CompactionCandidate] {
         var picks: [(share: Double, file: CompactionCandidate)] = []
         for file in files where file.statistics.tombstoneCount > 0 {
-            guard file.createdSeconds &+ waitSeconds <= scene.nowSeconds else { continue }
-            let start: Int64 = file.graceStart ?? scene.grace.start(at: scene.nowSeconds)
+            guard file.createdSeconds &+ waitSeconds <= context.nowSeconds else { continue }
+            let start: Int64 = file.graceStart ?? context.grace.start(at: context.nowSeconds)
             let share: Double = file.statistics.droppableTombstoneRatio(before: start)
             if share > tombstoneThreshold, shadowsNoOtherSSTable(file, among: all) { picks.append((share, file)) }
         }

@@ -204,7 +204,7 @@ private struct CompactionTimeSlice {
     private let time: any TimeSource
     private let throttle: ByteThrottle?
     private var startNanoseconds: UInt64
-    private var paidByteCount = 0
+    private var throttledByteCount = 0
 
     init(time: any TimeSource, throttle: ByteThrottle?) {
         self.time = time
@@ -213,8 +213,8 @@ private struct CompactionTimeSlice {
     }
 
     mutating func end(writtenByteCount: Int) async throws(StorageError) {
-        let spent: Int = writtenByteCount - paidByteCount
-        paidByteCount = writtenByteCount
+        let spent: Int = writtenByteCount - throttledByteCount
+        throttledByteCount = writtenByteCount
         if let throttle { try await throttle.spend(spent) }
         let now: UInt64 = time.monotonicNanoseconds
         // A simulated clock does not advance while code runs, so also yield when no time has passed.

@@ -99,9 +99,9 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Whether another compaction of this size may start.
     private func hasFreeSlot(for byteCount: Int) -> Bool {
-        CompactionScheduler.slotLimits.allSatisfy { place in
-            byteCount < place.byteCount
-                || runningCompactions.values.count { $0.byteCount >= place.byteCount } < place.count
+        CompactionScheduler.slotLimits.allSatisfy { limit in
+            byteCount < limit.byteCount
+                || runningCompactions.values.count { $0.byteCount >= limit.byteCount } < limit.count
         }
     }
 
@@ -141,9 +141,9 @@ package final class CompactionScheduler: @unchecked Sendable {
             switch request.kind {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
-            case .merge:
+            case .compact:
                 try await shard.maintenance.compactor.compact(
-                    generations, of: table, .compaction, isPatient: true, isAutomatic: true)
+                    generations, of: table, .compaction, yieldsToLockWaiters: true, isAutomatic: true)
             case .clean: try await shard.clean(table.sstables(generations), of: table)
             case .findCopies: try await table.findDuplicateTexts(among: table.sstables(generations))
             }
@@ -167,7 +167,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         table.compaction.addBarrier()
         compactionQueue.removeAll { $0 === table }
         while let running = table.compaction.active.first {
-            for merge in table.compaction.active { merge.cancel() }
+            for compaction in table.compaction.active { compaction.cancel() }
             await withUnsafeContinuation { running.waiting.append($0) }
         }
     }
@@ -189,7 +189,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Cancels the running compactions of all tables and empties the queue.
     func cancelAll() {
         for id in shard.tableIDs {
-            for merge in shard.table(id)?.compaction.active ?? [] { merge.cancel() }
+            for compaction in shard.table(id)?.compaction.active ?? [] { compaction.cancel() }
         }
         compactionQueue.removeAll()
     }
@@ -214,7 +214,7 @@ struct CompactionRequest {
         /// A nonessential part of the SSTable is corrupt.
         case rewrite
         /// The strategy has selected the SSTables for compaction.
-        case merge
+        case compact
         /// The SSTable may contain partitions that the node does not own.
         case clean
         /// The SSTables may contain copies of the same texts; see `DuplicateTextDetector`.

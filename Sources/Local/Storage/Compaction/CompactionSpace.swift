@@ -18,49 +18,49 @@ struct CompactionSpace {
         for file in inputs {
             sizes[file.generation] = try await file.table.byteCount(in: file.entry.tokens, shard.cache)
         }
-        func merge(_ files: [LiveSSTable]) -> IncrementalCompaction {
+        func makeCompaction(_ files: [LiveSSTable]) -> IncrementalCompaction {
             IncrementalCompaction(files, sizes: sizes, of: table, in: shard)
         }
-        let needed: Int = merge(inputs).neededByteCount
-        let free: Int = try await freeByteCount(wanting: needed)
+        let needed: Int = makeCompaction(inputs).neededByteCount
+        let free: Int = try await freeByteCount(needing: needed)
         // Concurrent compactions and flushes also need space.
         let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.compaction.active ?? [] }
-        let promised: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
-        let room: Int = Self.usable(of: free) - promised
+        let reservedByteCount: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
+        let availableByteCount: Int = Self.usable(of: free) - reservedByteCount
         var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }
-        while chosen.count > 1, merge(chosen).neededByteCount > room {
+        while chosen.count > 1, makeCompaction(chosen).neededByteCount > availableByteCount {
             chosen.removeLast()
         }
         let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
-        guard needed <= room || depth > 1 else { throw shortage(needed: needed, free: free) }
-        return merge(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
+        guard needed <= availableByteCount || depth > 1 else { throw outOfSpaceError(needed: needed, free: free) }
+        return makeCompaction(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
     }
 
     /// Rechecks the free space. A compaction relies on freeing finished inputs, but snapshots, backups and readers may
     /// pin them.
-    func checkFreeSpace(for merge: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
+    func checkFreeSpace(for compaction: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
         async throws(StorageError)
     {
-        guard merge.isInPieces else { return }
+        guard compaction.isInPieces else { return }
         var needed: Int = 0
-        for file in merge.inputs where file.entry.tokens.lowerBound <= end {
+        for file in compaction.inputs where file.entry.tokens.lowerBound <= end {
             needed += try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache)
         }
-        let free: Int = try await freeByteCount(wanting: needed)
+        let free: Int = try await freeByteCount(needing: needed)
         if running.isCancelled { throw .cancelled }
-        if needed > Self.usable(of: free) { throw shortage(needed: needed, free: free) }
+        if needed > Self.usable(of: free) { throw outOfSpaceError(needed: needed, free: free) }
     }
 
     private static func usable(of free: Int) -> Int { free - free / 16 }
 
-    private func freeByteCount(wanting wanted: Int) async throws(StorageError) -> Int {
+    private func freeByteCount(needing neededByteCount: Int) async throws(StorageError) -> Int {
         var free: Int = try await freeByteCount()
-        for pause in Self.backoffDelays where wanted > Self.usable(of: free) && shard.directory.hasRetiredFiles {
+        for pause in Self.backoffDelays where neededByteCount > Self.usable(of: free) && shard.directory.hasRetiredFiles {
             do { try await shard.host.time.sleep(for: pause) } catch { throw .cancelled }
             free = try await freeByteCount()
         }
-        guard wanted > Self.usable(of: free) else { return free }
-        await shard.backups.reclaimDiskSpace(for: wanted + wanted / 8)
+        guard neededByteCount > Self.usable(of: free) else { return free }
+        await shard.backups.reclaimDiskSpace(for: neededByteCount + neededByteCount / 8)
         return try await freeByteCount()
     }
 
@@ -70,7 +70,7 @@ struct CompactionSpace {
         } catch { throw StorageError(error) }
     }
 
-    private func shortage(needed: Int, free: Int) -> StorageError {
+    private func outOfSpaceError(needed: Int, free: Int) -> StorageError {
         .outOfSpace(
             "\(shard.directory.folder): compaction needs \(needed) bytes of disk space, but only \(free) are free")
     }

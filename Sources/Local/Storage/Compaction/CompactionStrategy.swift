@@ -26,19 +26,19 @@ package protocol CompactionStrategy: Sendable {
     /// Returns the compactions that are worthwhile now, the most useful first. No SSTable is in two plans.
     ///
     /// - Parameter files: the live SSTables that are not being compacted, in any order.
-    func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan]
+    func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan]
 
     /// Returns the number of equal token ranges into which a compaction's output is split. A power of two.
     ///
     /// - Parameter density: the size of the output, scaled to the shard's entire token range.
-    func pieceCount(density: Double, _ scene: CompactionContext) -> Int
+    func pieceCount(density: Double, _ context: CompactionContext) -> Int
 }
 
 extension CompactionStrategy {
     /// Output larger than about this many bytes is split into pieces.
     static var defaultPieceByteCount: Double { Double(1 << 30) }
 
-    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
+    package func pieceCount(density: Double, _ context: CompactionContext) -> Int {
         PieceCount.nearest(density / Self.defaultPieceByteCount)
     }
 }

@@ -32,9 +32,9 @@ final class Compactor: @unchecked Sendable {
         _ table: TableStore, _ kind: CompactionKind, choosing choose: ([LiveSSTable]) -> [LiveSSTable]
     ) async throws(StorageError) {
         await table.compactionLock.lockExclusive()
-        var wanted: [UInt64] = choose(table.compactable).map(\.generation)
+        var remaining: [UInt64] = choose(table.compactable).map(\.generation)
         while !table.compaction.isBlocked, !shard.isClosed {
-            let claimed: [UInt64] = table.compactable.map(\.generation).filter { wanted.contains($0) }
+            let claimed: [UInt64] = table.compactable.map(\.generation).filter { remaining.contains($0) }
             if claimed.isEmpty { break }
             let paths: [String] = table.sstables(claimed).map(\.table.path)
             table.compaction.claim(claimed)
@@ -42,7 +42,7 @@ final class Compactor: @unchecked Sendable {
             var failure: StorageError?
             do throws(StorageError) {
                 // If the compaction stops early, the next iteration continues with the rest of its inputs.
-                if try await compact(claimed, of: table, kind, isPatient: true) { wanted = [] }
+                if try await compact(claimed, of: table, kind, yieldsToLockWaiters: true) { remaining = [] }
             } catch { failure = error }
             table.compaction.unclaim(claimed)
             table.compactionLock.unlockShared()
@@ -67,49 +67,49 @@ final class Compactor: @unchecked Sendable {
     /// - Parameters:
     ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
     ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
-    ///   - isPatient: whether to stop after a piece if another task is waiting for exclusive access to the SSTables.
+    ///   - yieldsToLockWaiters: whether to stop after a piece if another task is waiting for exclusive access to the SSTables.
     ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
     ///   - whenDone: called with the result if the compaction completes.
     /// - Returns: whether the compaction completed.
     @discardableResult
     func compact(
         _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
-        avoiding avoided: TokenRanges? = nil, isPatient: Bool = false, isAutomatic: Bool = false,
+        avoiding avoided: TokenRanges? = nil, yieldsToLockWaiters: Bool = false, isAutomatic: Bool = false,
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
         let space: CompactionSpace = CompactionSpace(table: table, shard: shard)
-        var merge: IncrementalCompaction = try await plan(generations, space, isAutomatic: isAutomatic)
+        var compaction: IncrementalCompaction = try await plan(generations, space, isAutomatic: isAutomatic)
         let running = ActiveCompaction(
-            CompactionRun(inputs: merge.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
+            CompactionRun(inputs: compaction.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
         table.compaction.begin(running)
         defer {
             table.compaction.end(running)
             running.resumeWaiters()
         }
-        let pass: CompactionPass = running.run.begin(merge.job)
+        let pass: CompactionPass = running.run.begin(compaction.job)
         var result = CompactionResult(of: running.run)
-        try await space.checkFreeSpace(for: merge, upTo: pass.nextPieceEnd, of: running)
+        try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
         while let part = try await pass.next() {
-            let output: LiveSSTable? = try await open(part, of: merge)
-            let isWhole: Bool = part.isLast && merge.doneEnd == nil
+            let output: LiveSSTable? = try await open(part, of: compaction)
+            let isWhole: Bool = part.isLast && compaction.doneEnd == nil
             if let output {
-                await shard.maintenance.indexBuilder.index([output], of: table, mergedFrom: isWhole ? merge.inputs : [])
+                await shard.maintenance.indexBuilder.index([output], of: table, mergedFrom: isWhole ? compaction.inputs : [])
             }
             if running.isCancelled {
                 await shard.directory.discard(output.map { [$0] } ?? [], of: table)
                 throw .cancelled
             }
-            try await replace(&merge, with: output, after: part)
+            try await replace(&compaction, with: output, after: part)
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             if part.isLast { break }
-            if isPatient, table.compactionLock.isAwaited {
+            if yieldsToLockWaiters, table.compactionLock.isAwaited {
                 result.count(pass)
                 notifyCompacted(
                     CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
-            try await space.checkFreeSpace(for: merge, upTo: pass.nextPieceEnd, of: running)
+            try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
         }
         result.count(pass)
         table.counters.compactionCount += 1
@@ -122,16 +122,16 @@ final class Compactor: @unchecked Sendable {
         -> IncrementalCompaction
     {
         let table: TableStore = space.table
-        let merge: IncrementalCompaction
+        let compaction: IncrementalCompaction
         do throws(StorageError) {
-            merge = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
+            compaction = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
         } catch {
             try checkIsStillValid(generations, of: table)
             throw error
         }
-        try await shard.keepForeignRows(of: merge.inputs, in: table)
-        try checkIsStillValid(merge.inputs.map(\.generation), of: table)
-        return merge
+        try await shard.keepForeignRows(of: compaction.inputs, in: table)
+        try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
+        return compaction
     }
 
     /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
@@ -141,29 +141,29 @@ final class Compactor: @unchecked Sendable {
         else { throw .cancelled }
     }
 
-    private func open(_ part: CompactionPart, of merge: IncrementalCompaction) async throws(StorageError)
+    private func open(_ part: CompactionPart, of compaction: IncrementalCompaction) async throws(StorageError)
         -> LiveSSTable?
     {
         guard let output = part.output else { return nil }
-        let firstWrite: Int64 = merge.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
-        return try await shard.directory.open(output, tokens: merge.tokens(of: part), firstWriteSeconds: firstWrite)
-            .succeeding(merge.inputs)
+        let firstWriteSeconds: Int64 = compaction.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
+        return try await shard.directory.open(output, tokens: compaction.tokens(of: part), firstWriteSeconds: firstWriteSeconds)
+            .succeeding(compaction.inputs)
     }
 
     /// Makes a finished piece live and removes its token range from the inputs.
     private func replace(
-        _ merge: inout IncrementalCompaction, with output: LiveSSTable?, after part: CompactionPart
+        _ compaction: inout IncrementalCompaction, with output: LiveSSTable?, after part: CompactionPart
     ) async throws(StorageError) {
-        let table: TableStore = merge.table
+        let table: TableStore = compaction.table
         let added: [LiveSSTable] = output.map { [$0] } ?? []
         let rest: [LiveSSTable]
         do throws(StorageError) {
-            rest = part.isLast ? [] : try await merge.rest(after: part.end, in: shard)
+            rest = part.isLast ? [] : try await compaction.rest(after: part.end, in: shard)
         } catch {
             await shard.directory.discard(added, of: table)
             throw error
         }
-        let present: [LiveSSTable] = merge.inputs
+        let present: [LiveSSTable] = compaction.inputs
         let removed: [UInt64] = present.map(\.generation)
         do throws(StorageError) {
             try await shard.directory.editManifest {
@@ -184,8 +184,8 @@ final class Compactor: @unchecked Sendable {
         shard.directory.retire(present.filter { !left.contains($0.generation) })
         shard.directory.release(
             present.filter { file in left.contains(file.generation) && !rest.contains { $0.table === file.table } })
-        merge.inputs = rest
-        merge.doneEnd = part.end
+        compaction.inputs = rest
+        compaction.doneEnd = part.end
     }
 
     /// Drops SSTables that contain nothing to keep.
@@ -254,8 +254,8 @@ final class ActiveCompaction: @unchecked Sendable {
     }
 
     func resumeWaiters() {
-        let told: [UnsafeContinuation<Void, Never>] = waiting
+        let waiters: [UnsafeContinuation<Void, Never>] = waiting
         waiting.removeAll()
-        for continuation in told { continuation.resume() }
+        for continuation in waiters { continuation.resume() }
     }
 }

@@ -31,11 +31,11 @@ package struct LeveledStrategy: CompactionStrategy, Equatable {
 
     package var common: CompactionOptions { unified.common }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
-        unified.plans(files, scene)
+    package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
+        unified.plans(files, context)
     }
 
-    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
-        unified.pieceCount(density: density, scene)
+    package func pieceCount(density: Double, _ context: CompactionContext) -> Int {
+        unified.pieceCount(density: density, context)
     }
 }

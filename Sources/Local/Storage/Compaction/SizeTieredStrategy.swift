@@ -70,12 +70,12 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         }
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         let plans: [CompactionPlan] = sizePlans(files)
         let picked: Set<UInt64> = Set(plans.flatMap(\.generations))
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Returns the compactions of similarly sized SSTables.

@@ -45,19 +45,19 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         return seconds / windowSeconds - (seconds % windowSeconds < 0 ? 1 : 0)
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         var windows: [Int64: [CompactionCandidate]] = [:]
         for file in files { windows[window(of: file), default: []].append(file) }
         var plans: [CompactionPlan] = []
         var picked: Set<UInt64> = []
-        for (place, entry) in windows.sorted(by: { $0.key > $1.key }).enumerated() {
-            let found: [CompactionPlan] = place == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
+        for (index, entry) in windows.sorted(by: { $0.key > $1.key }).enumerated() {
+            let found: [CompactionPlan] = index == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
             plans += found
             for plan in found { picked.formUnion(plan.generations) }
         }
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Returns the compactions for a past window: one for each set of overlapping SSTables.

@@ -41,8 +41,8 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     private func scaling(of level: Int) -> Scaling { scalings[min(level, scalings.count - 1)] }
 
     /// Returns the 0-based level of a density.
-    package func level(density: Double, _ scene: CompactionContext) -> Int {
-        let flushed: Double = flushByteCount > 0 ? flushByteCount : Double(max(1, scene.flushByteCount))
+    package func level(density: Double, _ context: CompactionContext) -> Int {
+        let flushed: Double = flushByteCount > 0 ? flushByteCount : Double(max(1, context.flushByteCount))
         // The boundary is slightly below *f* flushes, so that the output of *f* flushes moves up a level even if one of
         // them was smaller. The output of *f* − 1 flushes must not.
         var end: Double = flushed * (Double(scaling(of: 0).fanFactor) - 0.9)
@@ -54,10 +54,10 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         return level
     }
 
-    package func plans(_ files: [CompactionCandidate], _ scene: CompactionContext) -> [CompactionPlan] {
+    package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         var levels: [Int: [CompactionCandidate]] = [:]
-        for file in files { levels[level(density: file.density, scene), default: []].append(file) }
+        for file in files { levels[level(density: file.density, context), default: []].append(file) }
         var plans: [CompactionPlan] = []
         var picked: Set<UInt64> = []
         for (level, members) in levels.sorted(by: { $0.key < $1.key }) {
@@ -67,22 +67,22 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
                 picked.formUnion(plan.generations)
             }
         }
-        if plans.isEmpty, scene.isQuiet, let plan = quietPlan(files) {
+        if plans.isEmpty, context.isQuiet, let plan = quietPlan(files) {
             plans = [plan]
             picked = Set(plan.generations)
         }
         // Deepest overlap first, because it hurts reads most. Ties go to the smallest compaction.
         plans.sort { ($1.depth, $0.byteCount, $0.generations[0]) < ($0.depth, $1.byteCount, $1.generations[0]) }
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Picks enough of the smallest overlapping SSTables to reduce the overlap to `quietDepth`.
     private func quietPlan(_ files: [CompactionCandidate]) -> CompactionPlan? {
-        let crowd: [CompactionCandidate] = OverlapSet.deepest(files)
-        let excess: Int = crowd.count - UnifiedStrategy.quietDepth
+        let overlapping: [CompactionCandidate] = OverlapSet.deepest(files)
+        let excess: Int = overlapping.count - UnifiedStrategy.quietDepth
         guard excess > 0 else { return nil }
-        let smallest: [CompactionCandidate] = crowd.sorted {
+        let smallest: [CompactionCandidate] = overlapping.sorted {
             ($0.density, $0.generation) < ($1.density, $1.generation)
         }
         return CompactionPlan(limited(Array(smallest.prefix(excess + 1))), .quiet)
@@ -94,9 +94,9 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         return Array(files.sorted { $0.generation < $1.generation }.prefix(maximumInputCount))
     }
 
-    package func pieceCount(density: Double, _ scene: CompactionContext) -> Int {
+    package func pieceCount(density: Double, _ context: CompactionContext) -> Int {
         // The ring is already split among the node's shards.
-        let base: Int = max(1, baseShardCount / max(1, scene.shardCount))
+        let base: Int = max(1, baseShardCount / max(1, context.shardCount))
         let maximumPieceCount: Int = PieceCount.nearest(density / max(1, minimumByteCount * 1.414))
         let grown: Double = density / (targetByteCount * Double(base))
         return min(maximumPieceCount, base * PieceCount.nearest(grown, exponent: 1 - growth))

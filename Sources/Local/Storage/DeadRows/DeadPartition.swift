@@ -100,7 +100,7 @@ final class DeadPartition {
         let near: [UInt8] = isReversed ? ranges[first].end : ranges[first].start
         var skippedRows = DeadRowSkip(near: near, bound: near, position: .start)
         var index: Int = first
-        while ranges.indices.contains(index), ranges[index].hashes.deadSince <= now,
+        while ranges.indices.contains(index), ranges[index].hashes.deadSinceSeconds <= now,
             skippedRows.bound == (isReversed ? ranges[index].end : ranges[index].start)
         {
             if let comparison, let slice {
@@ -125,16 +125,16 @@ final class DeadPartition {
     /// - Parameter clustering: the read's current row, if it is inside the range. The stored sum includes the rows
     ///   before it.
     private static func sum(
-        of stretch: DeadRange, _ graceStart: Int64, _ slice: ClusteringSlice,
+        of deadRange: DeadRange, _ graceStart: Int64, _ slice: ClusteringSlice,
         enteredAt clustering: UnsafeRawBufferPointer?, isReversed: Bool
     ) -> DeadRowSum? {
-        if stretch.hashes.isPastGrace(since: graceStart) { return DeadRowSum() }
-        let near: [UInt8] = isReversed ? stretch.last : stretch.first
+        if deadRange.hashes.isPastGrace(since: graceStart) { return DeadRowSum() }
+        let near: [UInt8] = isReversed ? deadRange.last : deadRange.first
         if let clustering, near.withUnsafeBytes({ ByteOrder.compare($0, clustering) }) != 0 { return nil }
-        guard !ByteOrder.precedes(stretch.first, slice.start), ByteOrder.precedes(stretch.last, slice.end) else {
+        guard !ByteOrder.precedes(deadRange.first, slice.start), ByteOrder.precedes(deadRange.last, slice.end) else {
             return nil
         }
-        return stretch.hashes.sum(since: graceStart)
+        return deadRange.hashes.sum(since: graceStart)
     }
 
     /// Returns the far ends of a sample of the ranges from `first` up to, but excluding, `end`.
@@ -180,11 +180,11 @@ final class DeadPartition {
     /// Merges adjacent ranges unless a boundary of at least `edgeLevel` separates them.
     private func join(_ range: Range<Int>, below edgeLevel: Int) {
         var joined: [DeadRange] = []
-        for stretch in ranges[range] {
-            if let last = joined.last, last.end == stretch.start, last.edgeLevel < edgeLevel {
-                joined[joined.count - 1].join(stretch)
+        for deadRange in ranges[range] {
+            if let last = joined.last, last.end == deadRange.start, last.edgeLevel < edgeLevel {
+                joined[joined.count - 1].join(deadRange)
             } else {
-                joined.append(stretch)
+                joined.append(deadRange)
             }
         }
         if joined.count < range.count { ranges.replaceSubrange(range, with: joined) }

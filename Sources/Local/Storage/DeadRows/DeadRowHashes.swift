@@ -48,7 +48,7 @@ struct DeadRowHashes: Hashable, Sendable {
     private var latest: Int64 = .min
     /// The second from which nothing is live: when the last cell expired. Tombstones do not count, because they do not
     /// record when the shadowed data died, and they also apply to reads at earlier times.
-    private(set) var deadSince: Int64 = .min
+    private(set) var deadSinceSeconds: Int64 = .min
 
     init() {}
 
@@ -70,13 +70,13 @@ struct DeadRowHashes: Hashable, Sendable {
         if let marker = reader.marker {
             if marker.isLive(at: now) { return nil }
             note(marker.expiresSeconds)
-            deadSince = marker.expiresSeconds
+            deadSinceSeconds = marker.expiresSeconds
         }
         if !reader.deletion.isNone { note(reader.deletion.localSeconds) }
         while let cell = try reader.next() {
             if !cell.isLive(at: now) {
                 note(cell.seconds)
-                if !cell.isTombstone { deadSince = max(deadSince, cell.seconds) }
+                if !cell.isTombstone { deadSinceSeconds = max(deadSinceSeconds, cell.seconds) }
             } else if cell.column != HiddenColumn.writtenValues || cell.flags.contains(.expiring) {
                 // An expiring hidden cell also counts as live, because its expiration would change the sum.
                 return nil
@@ -94,7 +94,7 @@ struct DeadRowHashes: Hashable, Sendable {
         sum += other.sum
         earliest = min(earliest, other.earliest)
         latest = max(latest, other.latest)
-        deadSince = max(deadSince, other.deadSince)
+        deadSinceSeconds = max(deadSinceSeconds, other.deadSinceSeconds)
     }
 
     /// Whether all tombstones predate `graceStart`, so that the rows contribute nothing to a digest.

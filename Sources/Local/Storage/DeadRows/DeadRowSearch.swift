@@ -31,52 +31,52 @@ extension TableStore {
     }
 
     /// Scans dead rows until it reaches live data. Returns where to resume with a new cursor, if that is worthwhile.
-    private func search(_ walk: TombstoneScan) async throws(StorageError) -> [UInt8]? {
-        dead.watch(for: walk)
+    private func search(_ scan: TombstoneScan) async throws(StorageError) -> [UInt8]? {
+        dead.watch(for: scan)
         defer { dead.watch(for: nil) }
         let now: Int64 = shard.host.time.wallSeconds
         let cursor: ReadCursor = unmeteredCursor(
             ReadCommand(
-                partitions: .one(token: walk.token, key: walk.key), slices: [walk.slice], isReversed: walk.isReversed))
+                partitions: .one(token: scan.token, key: scan.key), slices: [scan.slice], isReversed: scan.isReversed))
         var scratch = ByteWriter(capacity: 256)
         var stepCount = 0
         while true {
             stepCount += 1
             if stepCount % TableStore.stepsPerYield == 0 { await Task.yield() }
-            if walk.isInvalidated || shard.isClosed { return nil }
+            if scan.isInvalidated || shard.isClosed { return nil }
             switch try cursor.step() {
             case .partition: continue
             case .blocked:
                 try await cursor.load()
                 continue
             case .end:
-                note(walk)
+                publish(scan)
                 return nil
             case .row: break
             }
-            if walk.isFenced(cursor.clustering) {
-                note(walk)
-                return stepCount < TableStore.worthwhileStepCount ? nil : walk.origin
+            if scan.isFenced(cursor.clustering) {
+                publish(scan)
+                return stepCount < TableStore.worthwhileStepCount ? nil : scan.origin
             }
             if let skippedRows = cursor.skipDeadRows(at: now) {
-                note(walk, upTo: skippedRows.near)
-                walk.skip(to: skippedRows.bound)
+                publish(scan, upTo: skippedRows.near)
+                scan.skip(to: skippedRows.bound)
                 continue
             }
             guard let found = try DeadRowHashes(cursor, now: now, scratch: &scratch) else {
-                note(walk)
+                publish(scan)
                 return nil
             }
             // The boundary is after the row.
-            if found.sum.isEdge, walk.isReversed { note(walk) }
-            walk.addRow(cursor.clustering, found)
-            if found.sum.isEdge, !walk.isReversed { note(walk) }
+            if found.sum.isEdge, scan.isReversed { publish(scan) }
+            scan.addRow(cursor.clustering, found)
+            if found.sum.isEdge, !scan.isReversed { publish(scan) }
         }
     }
 
     /// Publishes the rows that a scan has passed since the last call, so that reads can skip them.
-    private func note(_ walk: TombstoneScan, upTo edge: [UInt8]? = nil) {
-        guard let stretch = walk.takeRange(upTo: edge, position: shard.lastLogged) else { return }
-        dead.add(stretch, walk.token, walk.key)
+    private func publish(_ scan: TombstoneScan, upTo edge: [UInt8]? = nil) {
+        guard let deadRange = scan.finishRange(upTo: edge, position: shard.lastLogged) else { return }
+        dead.add(deadRange, scan.token, scan.key)
     }
 }

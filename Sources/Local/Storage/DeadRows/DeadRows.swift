@@ -108,7 +108,7 @@ final class DeadRows {
             if try reader.nextRange() != nil { coversMany = true }
             // A partition or range deletion changes the hashes of the dead rows that it covers.
             if coversMany { invalidate(partition, walk) }
-            noteWatching()
+            updateIsWatching()
             return isFound
         } catch {
             // An applied mutation should always decode. If it does not, clear the cache to stay correct.
@@ -127,10 +127,10 @@ final class DeadRows {
         for partition in partitions.values { partition.removeAll() }
         partitions.removeAll()
         walk?.isInvalidated = true
-        noteWatching()
+        updateIsWatching()
     }
 
-    private func noteWatching() {
+    private func updateIsWatching() {
         isWatching = !partitions.isEmpty || walk != nil || wantsDeletion
     }
 
@@ -151,11 +151,11 @@ final class DeadRows {
     /// Registers the scan that is notified of writes from now on. Pass nil when it has finished.
     func watch(for walk: TombstoneScan?) {
         self.walk = walk
-        noteWatching()
+        updateIsWatching()
     }
 
     /// Adds a range found by a scan.
-    func add(_ stretch: DeadRange, _ token: Token, _ key: [UInt8]) {
+    func add(_ deadRange: DeadRange, _ token: Token, _ key: [UInt8]) {
         let known: DeadPartition? = key.withUnsafeBytes { self.partition(token, $0) }
         let partition: DeadPartition = known ?? DeadPartition(key: key)
         if known == nil {
@@ -164,7 +164,7 @@ final class DeadRows {
             requestCount &+= 1
             partition.lastUse = requestCount
         }
-        partition.add(stretch)
+        partition.add(deadRange)
         isWatching = true
         enforceLimit()
     }

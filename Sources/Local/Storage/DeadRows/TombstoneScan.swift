@@ -78,15 +78,15 @@ final class TombstoneScan {
     /// Removes and returns the range passed since the last call, or nil if it has no rows.
     ///
     /// - Parameter edge: the start of a known range that follows with no rows in between.
-    func takeRange(upTo edge: [UInt8]?, position: LogPosition) -> DeadRange? {
+    func finishRange(upTo edge: [UInt8]?, position: LogPosition) -> DeadRange? {
         if isEmpty { return nil }
         let end: [UInt8] = edge ?? (isReversed ? newest : newest + [0])
-        let stretch = DeadRange(
+        let deadRange = DeadRange(
             start: isReversed ? end : origin, end: isReversed ? origin : end, first: isReversed ? newest : oldest,
             last: isReversed ? oldest : newest, edgeLevel: edgeLevel, hashes: hashes, position: position)
         origin = end
         isEmpty = true
         hashes = DeadRowHashes()
-        return stretch
+        return deadRange
     }
 }

@@ -49,10 +49,10 @@ final class BackgroundScrubber: @unchecked Sendable {
             work = nil
             return
         }
-        let former: (any BackgroundWork)? = work
+        let previous: (any BackgroundWork)? = work
         work = shard.host.background.run("read all files", on: shard.loop) { [self, shard] in
-            await former?.wait()
-            if former == nil { await load() }
+            await previous?.wait()
+            if previous == nil { await load() }
             while !shard.isClosed, !Task.isCancelled {
                 do throws(StorageError) {
                     try await step()
@@ -116,23 +116,23 @@ final class BackgroundScrubber: @unchecked Sendable {
     /// Verifies one step of an SSTable, starting at the cycle's current offset.
     private func read(_ file: LiveSSTable, of table: TableStore) async throws(StorageError) {
         let (generation, start): (UInt64, Int) = (file.generation, cycle.offset)
-        let medium: any DiskFile
+        let directFile: any DiskFile
         do throws(DiskError) {
-            medium = try await shard.host.disk.open(file.table.path, .readFromMedium)
+            directFile = try await shard.host.disk.open(file.table.path, .readFromMedium)
         } catch {
             // The SSTable was compacted meanwhile, or has vanished, which the next attempt to open it will report.
             guard case .notFound = error else { throw StorageError(error) }
             return pass(generation, file.byteCount - start)
         }
-        let outcome: (end: Int?, damage: StorageError?)
+        let outcome: (end: Int?, corruption: StorageError?)
         do throws(StorageError) {
-            outcome = try await verify(through: medium, from: start, of: file.table)
+            outcome = try await verify(through: directFile, from: start, of: file.table)
         } catch {
-            await medium.close()
+            await directFile.close()
             throw error
         }
-        await medium.close()
-        if let corruption = outcome.damage, table.rangeState.corruptSSTables[generation] == nil,
+        await directFile.close()
+        if let corruption = outcome.corruption, table.rangeState.corruptSSTables[generation] == nil,
             table.sstables.contains(where: { $0.generation == generation })
         {
             corruptionCount += 1
@@ -156,21 +156,21 @@ final class BackgroundScrubber: @unchecked Sendable {
     /// - Returns: the offset to resume at, or nil at the end of the file; and the first corruption, which ends the
     ///   file's scan.
     private func verify(
-        through medium: any DiskFile, from start: Int, of table: SSTable
-    ) async throws(StorageError) -> (end: Int?, damage: StorageError?) {
+        through directFile: any DiskFile, from start: Int, of table: SSTable
+    ) async throws(StorageError) -> (end: Int?, corruption: StorageError?) {
         let path: String = table.path
-        var chain = BlockScanner(medium, from: start, form: table.format)
-        while let part = try await chain.next() {
+        var scanner = BlockScanner(directFile, from: start, format: table.format)
+        while let part = try await scanner.next() {
             if case .corrupt(let location) = part {
                 let reason = "the checksum of a block has changed since it was written"
                 return (nil, .damaged(file: path, offset: location.offset, reason: reason))
             }
-            if chain.offset - start >= BackgroundScrubber.stepByteCount { return (chain.offset, nil) }
+            if scanner.offset - start >= BackgroundScrubber.stepByteCount { return (scanner.offset, nil) }
             await Task.yield()
         }
-        let footer: [UInt8] = try await chain.footer()
+        let footer: [UInt8] = try await scanner.footer()
         do throws(BlockCorruption) {
-            _ = try SSTableFooter(footer, endingAt: chain.end + footer.count)
+            _ = try SSTableFooter(footer, endingAt: scanner.end + footer.count)
             return (nil, nil)
         } catch {
             return (nil, .damaged(file: path, offset: max(0, error.offset), reason: error.reason))

@@ -12,7 +12,7 @@ package final class Backpressure: @unchecked Sendable {
     private var queue = ThrottledWriteQueue<(Bool) -> Void>()
     private var isPollScheduled = false
     private var rateTimer: (any LoopTimer)?
-    private var lastPaceByteCount = 0
+    private var lastMutationByteCount = 0
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -41,9 +41,9 @@ package final class Backpressure: @unchecked Sendable {
         isPollScheduled = true
         _ = shard.loop.schedule(after: .milliseconds(1)) { [self, shard] in
             isPollScheduled = false
-            let pace: Double? =
+            let rate: Double? =
                 shard.maintenance.flusher.flushFailure == nil && !shard.isClosed ? shard.budget.bytesPerSecond : nil
-            for next in queue.dequeueReady(bytesPerSecond: pace, now: shard.host.time.monotonicNanoseconds) {
+            for next in queue.dequeueReady(bytesPerSecond: rate, now: shard.host.time.monotonicNanoseconds) {
                 next.waiter(next.hasTurn)
             }
             scheduleQueuePoll()
@@ -58,26 +58,26 @@ package final class Backpressure: @unchecked Sendable {
             return
         }
         shard.health.report(.writesThrottled(shard: shard.index, fileCount: depth))
-        lastPaceByteCount = shard.budget.mutationByteCount
+        lastMutationByteCount = shard.budget.mutationByteCount
         rateTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.updateRate() }
     }
 
     /// The maximum number of SSTables awaiting compaction that cover one token.
     private var compactionDepth: Int {
         guard shard.options.isCompactionEnabled else { return 0 }
-        return shard.tableIDs.reduce(0) { most, id in
+        return shard.tableIDs.reduce(0) { deepest, id in
             // A table with automatic compaction disabled must not throttle writes.
-            guard let table = shard.table(id), table.compaction.isAutoCompactionEnabled else { return most }
-            return max(most, table.pendingCompactionDepth)
+            guard let table = shard.table(id), table.compaction.isAutoCompactionEnabled else { return deepest }
+            return max(deepest, table.pendingCompactionDepth)
         }
     }
 
     private func updateRate() {
         rateTimer = nil
         guard !shard.isClosed else { return }
-        let taken: Int = shard.budget.mutationByteCount
-        shard.budget.updateCompactionBackpressure(depth: compactionDepth, writtenByteCount: taken - lastPaceByteCount)
-        lastPaceByteCount = taken
+        let mutationByteCount: Int = shard.budget.mutationByteCount
+        shard.budget.updateCompactionBackpressure(depth: compactionDepth, writtenByteCount: mutationByteCount - lastMutationByteCount)
+        lastMutationByteCount = mutationByteCount
         guard shard.budget.compactionBackpressure.bytesPerSecond != nil else {
             return shard.health.report(.writesUnthrottled(shard: shard.index))
         }

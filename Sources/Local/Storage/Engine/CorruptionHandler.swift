@@ -104,13 +104,13 @@ final class CorruptionHandler: @unchecked Sendable {
                 shard.maintenance.corruption.corruptionFound(in: generation, of: table, reason)
             }
         }
-        guard let flaw = file.table.toleratedCorruption else { return }
+        guard let corruption = file.table.toleratedCorruption else { return }
         // No data is lost, and the next compaction rewrites the SSTable.
         shard.health.quarantine(
             QuarantinedSSTable(
                 path: file.table.path, table: table.id, name: table.displayName, shard: shard.index,
                 generation: generation,
-                reason: flaw, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
+                reason: corruption, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
     }
 
     /// Records corruption that a read has found in a live SSTable.

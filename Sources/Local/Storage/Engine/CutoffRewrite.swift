@@ -12,7 +12,7 @@ struct CutoffRewrite {
     /// The tokens that cannot be read from a corrupt SSTable.
     let unreadable: TokenRanges?
 
-    private static let stepsPerTurn: Int = 64
+    private static let stepsPerYield: Int = 64
 
     /// Writes the copy, which no manifest lists yet. Returns nil if it would be empty.
     func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
@@ -64,13 +64,13 @@ struct CutoffRewrite {
                     shadow = Deletion(timestamp: cutoff.timestamp, localSeconds: 0)
                 }
                 if !cursor.partitionDeletion.isNone || !cursor.rangeDeletions.isEmpty { beginPartition() }
-                if try CutoffRewrite.keep(cursor.staticRow, above: shadow, at: nowSeconds, in: &scratch) {
+                if try CutoffRewrite.writeRemainder(cursor.staticRow, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.setStaticRow(scratch.unsafeBytes)
                 }
                 for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }
             case .row:
-                if try CutoffRewrite.keep(cursor.row, above: shadow, at: nowSeconds, in: &scratch) {
+                if try CutoffRewrite.writeRemainder(cursor.row, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.addRow(clustering: cursor.clustering, row: scratch.unsafeBytes)
                 }
@@ -80,12 +80,12 @@ struct CutoffRewrite {
                 return
             }
             if writer.needsDrain { try await writer.drain() }
-            if step % CutoffRewrite.stepsPerTurn == 0 { await Task.yield() }
+            if step % CutoffRewrite.stepsPerYield == 0 { await Task.yield() }
         }
     }
 
     /// Writes the remainder of a row to `scratch`. Returns false if nothing remains.
-    private static func keep(
+    private static func writeRemainder(
         _ row: UnsafeRawBufferPointer, above shadow: Deletion, at nowSeconds: Int64, in scratch: inout ByteWriter
     ) throws(StorageError) -> Bool {
         if row.isEmpty { return false }

@@ -125,11 +125,11 @@ struct IncrementalCompaction {
     /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
     /// deleted only when all its pieces are done.
     var neededByteCount: Int {
-        var (most, present): (Int, Int) = (0, 0)
+        var (peak, present): (Int, Int) = (0, 0)
         for piece in pieces {
-            most = max(most, present + piece.byteCount)
+            peak = max(peak, present + piece.byteCount)
             present += piece.byteCount - piece.freedByteCount
         }
-        return most + sharedByteCount
+        return peak + sharedByteCount
     }
 }

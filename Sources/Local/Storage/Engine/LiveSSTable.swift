@@ -118,8 +118,8 @@ extension TableStore {
         var files: (read: [String], skipped: [SSTableSkipReason: [String]]) = ([], [:])
         for file in sstables {
             let name: String = SSTableName.file(file.generation)
-            let absences: [SSTableSkipReason] = commands.compactMap { file.skipReason($0, shard.cache) }
-            if absences.count == commands.count, let first = absences.first {
+            let skipReasons: [SSTableSkipReason] = commands.compactMap { file.skipReason($0, shard.cache) }
+            if skipReasons.count == commands.count, let first = skipReasons.first {
                 files.skipped[first, default: []].append(name)
             } else {
                 files.read.append(name)

@@ -33,9 +33,9 @@ package struct MemtableBackpressure: Sendable {
     }
 
     /// Returns the admitted rate in mutation bytes per second, or nil if it is unlimited.
-    package func bytesPerSecond(takenByteCount taken: Int) -> Double? {
-        guard taken >= throttleByteCount else { return nil }
-        let free: Double = Double(max(0, limitByteCount - taken)) / Double(max(1, limitByteCount - throttleByteCount))
+    package func bytesPerSecond(usedByteCount used: Int) -> Double? {
+        guard used >= throttleByteCount else { return nil }
+        let free: Double = Double(max(0, limitByteCount - used)) / Double(max(1, limitByteCount - throttleByteCount))
         return max(MemtableBackpressure.minimumBytesPerSecond, 2 * flushedBytesPerSecond * free * free)
     }
 }

@@ -227,7 +227,7 @@ final class MemtableFlusher: @unchecked Sendable {
         let source: any SourceCursor = frozen.memtable.makeCursor(ReadCommand(partitions: .all))
         let cursor = ReadCursor(sources: [source], isReversed: false)
         var isInPartition = false
-        var turnRowCount = 0
+        var rowsSinceYield = 0
         while true {
             switch try cursor.step() {
             case .partition:
@@ -246,9 +246,9 @@ final class MemtableFlusher: @unchecked Sendable {
                 return
             }
             if writer.needsDrain { try await writer.drain() }
-            turnRowCount += 1
-            if turnRowCount == MemtableFlusher.rowsPerYield {
-                turnRowCount = 0
+            rowsSinceYield += 1
+            if rowsSinceYield == MemtableFlusher.rowsPerYield {
+                rowsSinceYield = 0
                 await Task.yield()
             }
         }
@@ -273,8 +273,8 @@ final class MemtableFlusher: @unchecked Sendable {
 extension FrozenMemtable {
     /// Resumes all tasks that are waiting for a flush attempt.
     func resumeWaiters(_ failure: StorageError?) {
-        let told: [UnsafeContinuation<StorageError?, Never>] = waiting
+        let waiters: [UnsafeContinuation<StorageError?, Never>] = waiting
         waiting.removeAll()
-        for continuation in told { continuation.resume(returning: failure) }
+        for continuation in waiters { continuation.resume(returning: failure) }
     }
 }

@@ -38,8 +38,8 @@ struct ScrubCycle: Equatable, Sendable {
         let end: Double = Double(startedMicroseconds) + 0.9 * Double(window)
         let pause: Double = (end - Double(readMicroseconds)) * min(1, Double(readByteCount) / Double(leftByteCount))
         let whole: Double = Double(doneByteCount) + Double(leftByteCount)
-        let least: Double = Double(window) / 20 * min(1, Double(readByteCount) / whole)
-        return readMicroseconds + Int64(max(pause, least))
+        let minimumPause: Double = Double(window) / 20 * min(1, Double(readByteCount) / whole)
+        return readMicroseconds + Int64(max(pause, minimumPause))
     }
 
     mutating func noteRead(_ byteCount: Int, at now: Int64) {

@@ -83,14 +83,14 @@ struct ShardLoss {
     /// - Throws: if startup is going to reject this commit log, because the correct one may end later.
     private func endOfLog() async throws(StorageError) -> LogPosition {
         try await OrphanedLog(options, host: host).requireOwnLog()
-        var passing: CommitLogOptions = options.commitLog
-        passing.failurePolicy = .ignore
+        var lenientOptions: CommitLogOptions = options.commitLog
+        lenientOptions.failurePolicy = .ignore
         // If this file is unreadable, the replay reports it.
         let known: LogLocation? = try? await LogLocationFile(in: options.dataDirectory, disk: host.disk).read()
-        let outcome: LogReplay.Outcome = try await LogReplay.run(passing, host: host, known: known) {
+        let outcome: LogReplay.Outcome = try await LogReplay.run(lenientOptions, host: host, known: known) {
             (_: LogReplay.Batch) async throws(StorageError) in
         }
-        if let absence = outcome.absence, options.commitFailurePolicy != .ignore { throw absence }
+        if let missingLogError = outcome.missingLogError, options.commitFailurePolicy != .ignore { throw missingLogError }
         return outcome.lastPosition
     }
 }

@@ -6,10 +6,10 @@ import Primitives
 /// to the compaction throttle.
 extension ShardStore {
     /// Sets the tokens of a table that the node owns. On return, no running compaction uses the previous ranges.
-    func setOwned(_ wanted: TokenRanges?, of table: TableStore) async {
+    func setOwned(_ requested: TokenRanges?, of table: TableStore) async {
         // No key has the smallest token.
         let keyed: ClosedRange<Token> = max(tokens.lowerBound, Token(ordinal: 1))...tokens.upperBound
-        let ranges: TokenRanges? = wanted?.contains(keyed) == true ? nil : wanted
+        let ranges: TokenRanges? = requested?.contains(keyed) == true ? nil : requested
         let before: TokenRanges? = table.rangeState.owned
         guard before != ranges else { return }
         // Set before the first suspension, so that the last of two overlapping calls wins.

@@ -20,7 +20,7 @@ extension ShardStore {
         table.counters.truncationCount += 1
         if !isDropped { observer?.truncated(table) }
         _ = maintenance.flusher.freeze(table)
-        let doomed: [FrozenMemtable] = table.frozen
+        let discardedMemtables: [FrozenMemtable] = table.frozen
         let files: [LiveSSTable] = table.sstables
         let lost: [UInt64] = table.rangeState.lostFiles.map(\.entry.generation)
         let position: LogPosition = lastLogged
@@ -30,7 +30,7 @@ extension ShardStore {
                     manifest.truncate(table.id, at: position, isDropped: isDropped)
                     if !isDropped { directory.renewCounterID(of: table.definition, in: &manifest) }
                 }
-                for memtable in doomed {
+                for memtable in discardedMemtables {
                     maintenance.flusher.forget(memtable, of: table)
                     memtable.resumeWaiters(nil)
                 }
@@ -42,7 +42,7 @@ extension ShardStore {
             throw error
         }
         table.compaction.clearFailure()
-        let unlisted: [LiveSSTable] = doomed.compactMap(\.file)
+        let unlisted: [LiveSSTable] = discardedMemtables.compactMap(\.file)
         for index in table.indexes { directory.retire(index.remove(unlisted.map(\.generation))) }
         directory.retire(files + unlisted)
         for generation in lost { await directory.removeUnlisted(generation) }

@@ -308,11 +308,11 @@ public final class ShardStore: @unchecked Sendable {
             }
         }
         guard let largest = sizes.max(by: { $0.byteCount < $1.byteCount }) else { return }
-        let wanted: Int = budget.memory.flushByteCount / 16
-        if largest.byteCount >= wanted { return maintenance.flusher.requestFlush(largest.table) }
+        let targetByteCount: Int = budget.memory.flushByteCount / 16
+        if largest.byteCount >= targetByteCount { return maintenance.flusher.requestFlush(largest.table) }
         sizes.sort { $0.byteCount > $1.byteCount }
         var freed = 0
-        for next in sizes where freed < wanted {
+        for next in sizes where freed < targetByteCount {
             freed += next.byteCount
             maintenance.flusher.requestFlush(next.table)
         }
@@ -368,20 +368,20 @@ public final class ShardStore: @unchecked Sendable {
 
 extension TableStore {
     func makeMemtable() -> Memtable {
-        let made = Memtable(table: id, freesDeletedRows: definition.options.gcGraceSeconds == 0)
-        if !indexes.isEmpty { made.indexes = MemtableIndexes(indexes) }
-        memtable = made
+        let created = Memtable(table: id, freesDeletedRows: definition.options.gcGraceSeconds == 0)
+        if !indexes.isEmpty { created.indexes = MemtableIndexes(indexes) }
+        memtable = created
         firstWriteSeconds = shard.host.time.wallSeconds
         let period = Int64(definition.options.memtableFlushPeriodMilliseconds)
         if period > 0 {
-            let (id, wanted): (UUID, ObjectIdentifier) = (id, ObjectIdentifier(made))
+            let (id, identity): (UUID, ObjectIdentifier) = (id, ObjectIdentifier(created))
             _ = shard.schedule(after: .milliseconds(period)) { shard in
                 guard let table = shard.table(id), let memtable = table.memtable, shard.hasLog,
-                    ObjectIdentifier(memtable) == wanted
+                    ObjectIdentifier(memtable) == identity
                 else { return }
                 shard.maintenance.flusher.requestFlush(table)
             }
         }
-        return made
+        return created
     }
 }

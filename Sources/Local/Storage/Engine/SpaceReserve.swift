@@ -7,7 +7,7 @@ package struct SpaceReserve: Sendable {
     /// The disk counts as full below this much free space.
     private static let minimumFreeByteCount: Int = 4 << 20
     /// The reserve is created only above this much free space.
-    private static let plentyByteCount: Int = 256 << 20
+    private static let creationThresholdByteCount: Int = 256 << 20
 
     private let disk: any Disk
     private let directory: String
@@ -34,7 +34,7 @@ package struct SpaceReserve: Sendable {
     package func fill() async {
         do throws(DiskError) {
             guard try await disk.kind(of: path) == nil,
-                try await disk.freeByteCount(directory) > SpaceReserve.plentyByteCount
+                try await disk.freeByteCount(directory) > SpaceReserve.creationThresholdByteCount
             else { return }
             let file: any LogFile = try await disk.openLog(path, byteCount: SpaceReserve.byteCount, access: .stored)
             await file.close()

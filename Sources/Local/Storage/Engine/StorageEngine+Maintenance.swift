@@ -14,17 +14,17 @@ extension StorageEngine {
 
     /// Returns the number of pending compactions by table.
     package func pendingCompactions() async throws(StorageError) -> [UUID: Int] {
-        let parts: [[UUID: Int]] = try await fromEachShard("count compactions") { (shard: ShardStore) in
+        let perShard: [[UUID: Int]] = try await fromEachShard("count compactions") { (shard: ShardStore) in
             var counts: [UUID: Int] = [:]
             for table in shard.maintenance.scheduler.compactionQueue {
                 counts[table.id, default: 0] += table.backlog.compactionCount
             }
             return counts
         }
-        return parts.reduce(into: [:]) { sum, part in sum.merge(part, uniquingKeysWith: +) }
+        return perShard.reduce(into: [:]) { sum, part in sum.merge(part, uniquingKeysWith: +) }
     }
 
-    /// Cancels running compactions. Each loses only its unfinished piece.
+    /// Cancels running compactions. Only unfinished output is discarded.
     ///
     /// - Parameters:
     ///   - kind: the kind to cancel, or nil for all kinds.
@@ -89,21 +89,21 @@ extension StorageEngine {
         let counts: [Int] = try await fromEachShardAsync("rewrite files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)
-            let wanted: [UInt64] = table.sstables.filter { file in
+            let generations: [UInt64] = table.sstables.filter { file in
                 !onlyOld || file.table.isOlder(than: shard.directory.sstableFormat)
             }.map(\.generation)
-            for generation in wanted {
+            for generation in generations {
                 try await shard.maintenance.compactor.compact(table, kind) { $0.filter { $0.generation == generation } }
             }
-            return wanted.count
+            return generations.count
         }
         return counts.reduce(0, +)
     }
 
     /// Sets the format of newly written SSTables.
-    package func setSSTableFormat(_ form: SSTableFormat) async throws(StorageError) {
+    package func setSSTableFormat(_ format: SSTableFormat) async throws(StorageError) {
         try await onEachShard("change the form of files") { (shard) throws(StorageError) in
-            shard.directory.sstableFormat = form
+            shard.directory.sstableFormat = format
         }
     }
 
@@ -114,7 +114,7 @@ extension StorageEngine {
     package func verify(
         table id: UUID, only path: String? = nil
     ) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
-        let parts: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
+        let perShard: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
             var outcomes: [StorageError?] = []
             for file in shard.table(id)?.rangeState.lostFiles ?? [] { outcomes.append(file.reason) }
             for file in shard.table(id)?.sstables ?? [] where path == nil || file.table.path == path {
@@ -140,7 +140,7 @@ extension StorageEngine {
             }
             return outcomes
         }
-        let all: [StorageError?] = parts.flatMap { $0 }
+        let all: [StorageError?] = perShard.flatMap { $0 }
         return (all.count, all.compactMap { $0 })
     }
 
@@ -150,12 +150,12 @@ extension StorageEngine {
     }
 
     /// Enables or disables automatic compaction for tables.
-    package func setAutoCompactionEnabled(_ isWanted: Bool, tables: [UUID]) async throws(StorageError) {
+    package func setAutoCompactionEnabled(_ isEnabled: Bool, tables: [UUID]) async throws(StorageError) {
         try await onEachShard("switch compaction") { (shard) throws(StorageError) in
             for id in tables {
                 guard let table = shard.table(id) else { continue }
-                table.compaction.isAutoCompactionEnabled = isWanted
-                if isWanted { shard.maintenance.scheduler.requestCompaction(table) }
+                table.compaction.isAutoCompactionEnabled = isEnabled
+                if isEnabled { shard.maintenance.scheduler.requestCompaction(table) }
             }
         }
     }
@@ -168,12 +168,12 @@ extension StorageEngine {
         }.value()
     }
 
-    /// Registers `hear` to be called after every successful compaction, on the shard's event loop.
+    /// Registers `observer` to be called after every successful compaction, on the shard's event loop.
     package func watchCompactions(
-        _ hear: @escaping @Sendable (CompactionRecord) -> Void
+        _ observer: @escaping @Sendable (CompactionRecord) -> Void
     ) async throws(StorageError) {
         try await onEachShard("watch compactions") { (shard) throws(StorageError) in
-            shard.maintenance.compactor.onCompacted = hear
+            shard.maintenance.compactor.onCompacted = observer
         }
     }
 
@@ -253,10 +253,10 @@ extension StorageEngine {
 
     /// Returns the read and write metrics of a table, summed over all shards.
     package func meters(of id: UUID) async throws(StorageError) -> TableMeters {
-        let parts: [TableMeters] = try await fromEachShard("measure a table") { (shard: ShardStore) in
+        let perShard: [TableMeters] = try await fromEachShard("measure a table") { (shard: ShardStore) in
             shard.table(id)?.meters ?? TableMeters()
         }
-        return parts.reduce(into: TableMeters()) { $0.add($1) }
+        return perShard.reduce(into: TableMeters()) { $0.add($1) }
     }
 
     /// Returns the statistics and metrics of tables, in the order of `ids`, visiting each shard once.
@@ -265,20 +265,20 @@ extension StorageEngine {
     package func tableMetrics(
         of ids: [UUID], withPartitions: Bool = true
     ) async throws(StorageError) -> (statistics: [TableStatistics], meters: [TableMeters]) {
-        typealias Figures = (statistics: [TableStatistics], meters: [TableMeters])
-        let parts: [Figures] = try await fromEachShard("measure tables") { (shard: ShardStore) in
-            var figures: Figures = ([], [])
-            figures.statistics.reserveCapacity(ids.count)
-            figures.meters.reserveCapacity(ids.count)
+        typealias TableTotals = (statistics: [TableStatistics], meters: [TableMeters])
+        let perShard: [TableTotals] = try await fromEachShard("measure tables") { (shard: ShardStore) in
+            var totals: TableTotals = ([], [])
+            totals.statistics.reserveCapacity(ids.count)
+            totals.meters.reserveCapacity(ids.count)
             for id in ids {
                 let table: TableStore? = shard.table(id)
-                figures.statistics.append(table?.statistics(withPartitions: withPartitions) ?? TableStatistics())
-                figures.meters.append(table?.meters ?? TableMeters())
+                totals.statistics.append(table?.statistics(withPartitions: withPartitions) ?? TableStatistics())
+                totals.meters.append(table?.meters ?? TableMeters())
             }
-            return figures
+            return totals
         }
-        guard var sums: Figures = parts.first else { return ([], []) }
-        for part in parts.dropFirst() {
+        guard var sums: TableTotals = perShard.first else { return ([], []) }
+        for part in perShard.dropFirst() {
             for index in ids.indices {
                 sums.statistics[index].add(part.statistics[index])
                 sums.meters[index].add(part.meters[index])
@@ -289,12 +289,12 @@ extension StorageEngine {
 
     /// Returns the first and last tokens of the tables' SSTables, ascending.
     package func boundaryTokens(of ids: [UUID]) async throws(StorageError) -> [Int64] {
-        let parts: [[Int64]] = try await fromEachShard("sample tokens") { (shard: ShardStore) in
+        let perShard: [[Int64]] = try await fromEachShard("sample tokens") { (shard: ShardStore) in
             ids.flatMap { shard.table($0)?.sstables ?? [] }.compactMap(\.table.tokens).flatMap {
                 [$0.lowerBound.value, $0.upperBound.value]
             }
         }
-        return Set(parts.flatMap { $0 }).sorted()
+        return Set(perShard.flatMap { $0 }).sorted()
     }
 
     /// Starts counting requests by partition on all shards.
@@ -306,12 +306,12 @@ extension StorageEngine {
 
     /// Stops sampling and returns the counts by kind.
     package func endSampling() async throws(StorageError) -> [PartitionSampler.Counts] {
-        let parts: [[PartitionSampler.Counts]] = try await fromEachShard("end sampling") { (shard: ShardStore) in
+        let perShard: [[PartitionSampler.Counts]] = try await fromEachShard("end sampling") { (shard: ShardStore) in
             defer { shard.sampler = nil }
             return shard.sampler?.counts ?? []
         }
         var sums: [PartitionSampler.Counts] = PartitionSampler.Kind.allCases.map { _ in PartitionSampler.Counts() }
-        for part in parts {
+        for part in perShard {
             for (index, counts) in part.enumerated() { sums[index].add(counts) }
         }
         return sums

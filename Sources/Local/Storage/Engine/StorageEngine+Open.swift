@@ -73,11 +73,11 @@ extension StorageEngine {
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
-            anchors, options: options, host: host, commitLog: log, openingNotes: notes + opened.notes,
+            anchors, options: options, host: host, commitLog: log, startupMessages: notes + opened.notes,
             health: health, origin: origin,
             layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
-            try await engine.begin(tables, isHeldUp: recovery.isOutOfSpace)
+            try await engine.begin(tables, isReplayPending: recovery.isOutOfSpace)
         } catch {
             await engine.close()
             throw error
@@ -102,7 +102,7 @@ extension StorageEngine {
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.writesRecords = options.writesRecords
         folders.origin = origin
-        folders.willCreate = { () throws(StorageError) in note = try await orphans.setAside() }
+        folders.willCreate = { () throws(StorageError) in note = try await orphans.moveAside() }
         folders.loss = ShardLoss(options: options, host: host, tables: tables, origin: origin, logLoss: logLoss)
         let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
         try await orphans.requireOwnLog()
@@ -110,7 +110,7 @@ extension StorageEngine {
     }
 
     /// Replaces the tables that were recreated while the node was down, and starts background work.
-    private func begin(_ tables: [TableDefinition], isHeldUp: Bool) async throws(StorageError) {
+    private func begin(_ tables: [TableDefinition], isReplayPending: Bool) async throws(StorageError) {
         let recreated: [TableDefinition] = tables.filter { $0.incarnation > 0 }
         let outdated: [[UUID]] = try await fromEachShard("find predecessors") { shard in
             recreated.filter { shard.holdsPredecessor(of: $0) }.map(\.id)
@@ -118,7 +118,7 @@ extension StorageEngine {
         for table in recreated where outdated.contains(where: { $0.contains(table.id) }) {
             try await createTable(table)
         }
-        guard isHeldUp else {
+        guard isReplayPending else {
             try await startWork(tables)
             return await reserve.fill()
         }
@@ -149,15 +149,15 @@ extension StorageEngine {
         _ health: StorageHealth
     ) async throws(StorageError) -> (log: CommitLog, notes: [String], wasInterrupted: Bool) {
         let logOptions: CommitLogOptions = options.commitLog
-        var passing: CommitLogOptions = logOptions
-        passing.failurePolicy = .ignore
+        var lenientOptions: CommitLogOptions = logOptions
+        lenientOptions.failurePolicy = .ignore
         let location = LogLocationFile(in: options.dataDirectory, disk: host.disk)
         var notes: [String] = []
         var known: LogLocation?
         do throws(StorageError) {
             known = try await location.read()
         } catch { notes.append("cannot determine whether the first or last segments are missing: \(error)") }
-        let outcome: LogReplay.Outcome = try await LogReplay.run(passing, host: host, known: known) {
+        let outcome: LogReplay.Outcome = try await LogReplay.run(lenientOptions, host: host, known: known) {
             (batch: LogReplay.Batch) async throws(StorageError) in
             try batch.visit { (position, mutation) throws(StorageError) in
                 try recovery.replay(sourceShard: batch.shard, position: position, mutation)
@@ -165,7 +165,7 @@ extension StorageEngine {
             if recovery.isFull { try await recovery.flush() }
         }
         if let corruption = outcome.corruptions.first {
-            let isRecoverable: Bool = outcome.absence == nil && !recovery.tables.contains { logLoss($0) == .final }
+            let isRecoverable: Bool = outcome.missingLogError == nil && !recovery.tables.contains { logLoss($0) == .final }
             guard isRecoverable || options.commitFailurePolicy == .ignore else { throw corruption }
             try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, corruption)
             if isRecoverable { notes.append("the data lost from the commit log will be restored from other replicas") }
@@ -189,7 +189,7 @@ extension StorageEngine {
             }
         }
         if !recovery.isOutOfSpace { try await log.discardReplayed() }
-        notes += outcome.remarks + outcome.corruptions.map { "skipped in the commit log: \($0)" }
+        notes += outcome.notices + outcome.corruptions.map { "skipped in the commit log: \($0)" }
         if recovery.rejectedCount > 0 {
             notes.append("\(recovery.rejectedCount) records of the commit log were refused when they were written")
         }
@@ -221,7 +221,7 @@ extension StorageEngine {
     private func startWork(_ tables: [TableDefinition]) async throws(StorageError) {
         try await onEachShard("start a shard") { (shard) throws(StorageError) in
             if shard.directory.manifest.tables.contains(where: \.isDropped) {
-                try await shard.directory.editManifest { $0.forgetDropped() }
+                try await shard.directory.editManifest { $0.removeDroppedTables() }
             }
             // A table that was dropped and is defined again starts empty.
             for table in tables where shard.table(table.id) == nil {

@@ -31,12 +31,12 @@ extension StorageEngine {
         try await onEachShard("write manifests") { (shard) throws(StorageError) in
             try await shard.directory.ensureManifest()
         }
-        let isHeldUp: Bool = try await fromEachShard("look at the replay") { $0.keepsReplayed }.contains(true)
+        let isReplayPending: Bool = try await fromEachShard("look at the replay") { $0.keepsReplayed }.contains(true)
         let generations: [UInt64] = try await fromEachShard("list generations") { $0.directory.manifest.nextGeneration }
         let own: DataOrigin? = ownOrigin(of: cluster)
         try await record(
             DataOrigin(
-                cluster: cluster, openedSeconds: isHeldUp ? own?.openedSeconds ?? .min : openedSeconds,
+                cluster: cluster, openedSeconds: isReplayPending ? own?.openedSeconds ?? .min : openedSeconds,
                 schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0), layout: layoutNumber, nextGenerations: generations
             ))
     }

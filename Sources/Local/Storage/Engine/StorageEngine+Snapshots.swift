@@ -166,11 +166,11 @@ extension StorageEngine {
         } catch {
             throw StorageError(error)
         }
-        let pace: Int = snapshotThrottle / shards.count
+        let linksPerSecond: Int = snapshotThrottle / shards.count
         try await onEachShard("snapshot a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
             try await shard.backups.linkFiles(
-                of: table, into: directory, pace: self.snapshotThrottle == 0 ? nil : max(1, pace))
+                of: table, into: directory, linksPerSecond: self.snapshotThrottle == 0 ? nil : max(1, linksPerSecond))
         }
         let now: Int64 = host.time.wallMicroseconds / 1_000
         let manifest = SnapshotManifest(

@@ -32,7 +32,7 @@ public final class StorageEngine: Sendable {
     package let wasInterrupted: Bool
 
     init(
-        _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, openingNotes: [String],
+        _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, startupMessages: [String],
         health: StorageHealth, origin: DataOrigin? = nil, layoutNumber: UInt32 = 1, wasInterrupted: Bool = false
     ) {
         self.origin = Mutex(origin)
@@ -45,7 +45,7 @@ public final class StorageEngine: Sendable {
         self.options = options
         self.host = host
         self.commitLog = commitLog
-        self.startupMessages = openingNotes
+        self.startupMessages = startupMessages
         self.health = health
     }
 
@@ -187,8 +187,8 @@ public final class StorageEngine: Sendable {
     var snapshotThrottle: Int { linksPerSecond.load(ordering: .relaxed) }
 
     /// Sets whether flushed SSTables are also linked into the `backups` directory (`nodetool enablebackup`).
-    package func setBackups(_ isWanted: Bool) async throws(StorageError) {
-        let folder: String? = isWanted ? options.dataDirectory + "/backups" : nil
+    package func setBackups(_ isEnabled: Bool) async throws(StorageError) {
+        let folder: String? = isEnabled ? options.dataDirectory + "/backups" : nil
         try await onEachShard("switch backups") { (shard) throws(StorageError) in
             shard.backups.backupFolder = folder
             guard shard.index == 0, folder != nil else { return }

@@ -75,7 +75,7 @@ package final class StorageHealth: Sendable {
     private struct State: Sendable {
         var counts: [StorageEvent.Kind: Int] = [:]
         /// The current reasons for rejecting writes, in order of occurrence.
-        var refusals: [(part: Part, reason: StorageError)] = []
+        var rejections: [(part: Part, reason: StorageError)] = []
         var quarantined: [QuarantinedSSTable] = []
         var healedCount = 0
     }
@@ -83,13 +83,13 @@ package final class StorageHealth: Sendable {
     private let state = Mutex(State())
     private let onEvent: @Sendable (StorageEvent) -> Void
 
-    /// - Parameter hear: called on any thread, with no lock held. It must return quickly.
-    package init(_ hear: @escaping @Sendable (StorageEvent) -> Void = { _ in }) {
-        self.onEvent = hear
+    /// - Parameter observer: called on any thread, with no lock held. It must return quickly.
+    package init(_ observer: @escaping @Sendable (StorageEvent) -> Void = { _ in }) {
+        self.onEvent = observer
     }
 
     /// The reason that writes are currently rejected, or nil while they are accepted.
-    package var writeRejection: StorageError? { state.withLock { $0.refusals.first?.reason } }
+    package var writeRejection: StorageError? { state.withLock { $0.rejections.first?.reason } }
 
     /// Returns the number of events of a kind since startup.
     package func count(of kind: StorageEvent.Kind) -> Int { state.withLock { $0.counts[kind] ?? 0 } }
@@ -143,14 +143,14 @@ package final class StorageHealth: Sendable {
     /// Records why a component rejects writes. A nil reason means that it accepts them again.
     func setWriteRejection(_ part: Part, _ reason: StorageError?) {
         let change: StorageEvent? = state.withLock { state in
-            let wasRefusing: Bool = !state.refusals.isEmpty
-            let isKnown: Bool = state.refusals.contains { $0.part == part }
+            let wasRejecting: Bool = !state.rejections.isEmpty
+            let isKnown: Bool = state.rejections.contains { $0.part == part }
             if let reason {
-                if !isKnown { state.refusals.append((part, reason)) }
-                return wasRefusing ? nil : .writesRejected(reason)
+                if !isKnown { state.rejections.append((part, reason)) }
+                return wasRejecting ? nil : .writesRejected(reason)
             }
-            if isKnown { state.refusals.removeAll { $0.part == part } }
-            return wasRefusing && state.refusals.isEmpty ? .writesAccepted : nil
+            if isKnown { state.rejections.removeAll { $0.part == part } }
+            return wasRejecting && state.rejections.isEmpty ? .writesAccepted : nil
         }
         if let change { report(change) }
     }

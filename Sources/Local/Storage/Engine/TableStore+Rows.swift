@@ -89,17 +89,17 @@ extension TableStore {
         if let memtable { try found.add(memtable, target, &scratch) }
         if let older = frozen.first { try found.add(older.memtable, target, &shard.rows.frozen) }
         var fileCount = 0
-        var isNews: Bool = found.hasData
-        for place in 0..<sstables.count {
+        var hasNewData: Bool = found.hasData
+        for index in 0..<sstables.count {
             // Test newly found data first: unlike the filters it is in the CPU cache, and it may end the search.
-            if isNews, try found.decides(target, against: sstables[place].maximumTimestamp, in: self) { break }
-            isNews = false
-            let sstable: SSTable = sstables[place].table
+            if hasNewData, try found.decides(target, against: sstables[index].maximumTimestamp, in: self) { break }
+            hasNewData = false
+            let sstable: SSTable = sstables[index].table
             guard sstable.mightContain(target.token, shard.cache) else { continue }
-            if found.hasData, try found.decides(target, against: sstables[place].maximumTimestamp, in: self) {
+            if found.hasData, try found.decides(target, against: sstables[index].maximumTimestamp, in: self) {
                 break
             }
-            isNews = true
+            hasNewData = true
             if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
             guard try lookUp(into: sstable, target, shard, fileCount, &found) else { return needsCursor() }
             fileCount += 1
@@ -124,16 +124,16 @@ extension TableStore {
 
     /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
     private func lookUp(
-        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ place: Int, _ found: inout RowVersions
+        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ index: Int, _ found: inout RowVersions
     ) throws(StorageError) -> Bool {
         let outcome: RowLookup.Outcome
         if let clustering = target.clustering {
             outcome = try table.find(
                 token: target.token, key: target.key, clustering: clustering, cache: shard.cache,
-                into: &shard.rows.lookups[place])
+                into: &shard.rows.lookups[index])
         } else {
             outcome = try table.findHeader(
-                token: target.token, key: target.key, cache: shard.cache, into: &shard.rows.lookups[place])
+                token: target.token, key: target.key, cache: shard.cache, into: &shard.rows.lookups[index])
         }
         switch outcome {
         case .blocked: return false
@@ -142,12 +142,12 @@ extension TableStore {
             return true
         case .present: break
         }
-        found.shadow = found.shadow.merged(with: shard.rows.lookups[place].partitionDeletion)
+        found.shadow = found.shadow.merged(with: shard.rows.lookups[index].partitionDeletion)
         if target.clustering == nil {
-            found.add(shard.rows.lookups[place].staticRow)
+            found.add(shard.rows.lookups[index].staticRow)
         } else {
-            found.shadow = found.shadow.merged(with: shard.rows.lookups[place].rangeDeletion)
-            found.add(shard.rows.lookups[place].row)
+            found.shadow = found.shadow.merged(with: shard.rows.lookups[index].rangeDeletion)
+            found.add(shard.rows.lookups[index].row)
         }
         return true
     }
@@ -212,10 +212,10 @@ extension TableStore {
     func canStopEarly(_ columns: [UInt16]?) -> Bool {
         guard let columns else { return isMultiCellFree }
         if simpleColumns.isEmpty, !isMultiCellFree { return false }
-        var place = 0
+        var index = 0
         for column in columns {
-            while place < simpleColumns.count, simpleColumns[place] < column { place += 1 }
-            guard place < simpleColumns.count, simpleColumns[place] == column else { return false }
+            while index < simpleColumns.count, simpleColumns[index] < column { index += 1 }
+            guard index < simpleColumns.count, simpleColumns[index] == column else { return false }
         }
         return true
     }
@@ -224,12 +224,12 @@ extension TableStore {
     fileprivate func isNewer(
         _ row: UnsafeRawBufferPointer, _ columns: [UInt16]?, than timestamp: Int64
     ) throws(DecodingError) -> Bool {
-        let wanted: [UInt16] = columns ?? simpleColumns
+        let selected: [UInt16] = columns ?? simpleColumns
         if var uniform = UniformRow(row) {
             guard uniform.hasMarker, uniform.timestamp > timestamp else { return false }
-            var place = 0
-            while place < wanted.count, uniform.next() { place &+= uniform.column == Int(wanted[place]) ? 1 : 0 }
-            if place == wanted.count { return true }
+            var index = 0
+            while index < selected.count, uniform.next() { index &+= uniform.column == Int(selected[index]) ? 1 : 0 }
+            if index == selected.count { return true }
         }
         var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
         if reader.deletion.timestamp > timestamp { return true }
@@ -240,12 +240,12 @@ extension TableStore {
         #endif
         // Once a marker has expired, an older cell of any column may keep the row alive.
         guard let marker = reader.marker, !marker.isExpiring, marker.timestamp > timestamp else { return false }
-        var place = 0
-        while place < wanted.count, let cell = try reader.next() {
-            if cell.column < wanted[place] { continue }
-            guard cell.column == wanted[place], cell.timestamp > timestamp else { return false }
-            place += 1
+        var index = 0
+        while index < selected.count, let cell = try reader.next() {
+            if cell.column < selected[index] { continue }
+            guard cell.column == selected[index], cell.timestamp > timestamp else { return false }
+            index += 1
         }
-        return place == wanted.count
+        return index == selected.count
     }
 }

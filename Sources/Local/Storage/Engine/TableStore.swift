@@ -160,7 +160,7 @@ public final class TableStore: @unchecked Sendable {
 
     /// Starts a read that merges all memtables and SSTables of the table.
     package func cursor(_ command: ReadCommand) -> ReadCursor {
-        cursor(command, noteCursor(command))
+        cursor(command, startReadMeter(command))
     }
 
     /// Starts an internal read, which is not counted in the statistics.
@@ -171,12 +171,12 @@ public final class TableStore: @unchecked Sendable {
         cursor(command) { $0.maxTimestamp >= timestamp }
     }
 
-    /// Reads the memtables, and only those healthy SSTables whose tombstone summary satisfies `isWanted`.
-    package func cursor(_ command: ReadCommand, where isWanted: (DeletionSummary) -> Bool) -> ReadCursor {
+    /// Reads the memtables, and only those healthy SSTables whose tombstone summary satisfies `isIncluded`.
+    package func cursor(_ command: ReadCommand, where isIncluded: (DeletionSummary) -> Bool) -> ReadCursor {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = frozen.map { $0.memtable.makeCursor(command) }
         if let memtable { sources.append(memtable.makeCursor(command)) }
-        for file in sstables where isWanted(file.entry.deletions) && rangeState.corruptSSTables[file.generation] == nil
+        for file in sstables where isIncluded(file.entry.deletions) && rangeState.corruptSSTables[file.generation] == nil
         {
             if file.canHold(command, shard.cache) { sources.append(file.table.makeCursor(command, cache: shard.cache)) }
         }
@@ -222,11 +222,11 @@ public final class TableStore: @unchecked Sendable {
         if InjectedBug.isEnabled(.countIncompleteReplica) { return [] }
         #endif
         // Compare positions, not tokens: a scan of a ring range starts after the last token of the previous range.
-        func isWanted(_ run: ClosedRange<Token>) -> Bool {
+        func overlapsRead(_ run: ClosedRange<Token>) -> Bool {
             command.partitions.start < PartitionPosition.after(run.upperBound)
                 && PartitionPosition.before(run.lowerBound) < command.partitions.end
         }
-        return rangeState.sstablesRejectingReads.filter { $0.refused.contains(where: isWanted) }.map {
+        return rangeState.sstablesRejectingReads.filter { $0.refused.contains(where: overlapsRead) }.map {
             LostSource($0.reason)
         }
     }
@@ -254,7 +254,7 @@ public final class TableStore: @unchecked Sendable {
     }
 
     /// Counts a cursor read and starts measuring it.
-    private func noteCursor(_ command: ReadCommand) -> ReadMeter {
+    private func startReadMeter(_ command: ReadCommand) -> ReadMeter {
         var isRange = true
         if case .one(_, let key) = command.partitions {
             isRange = false

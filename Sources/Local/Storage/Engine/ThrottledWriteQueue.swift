@@ -38,15 +38,15 @@ package struct ThrottledWriteQueue<Waiter> {
     /// - Parameter bytesPerSecond: nil to admit all.
     package mutating func dequeueReady(bytesPerSecond: Double?, now: UInt64) -> [(waiter: Waiter, hasTurn: Bool)] {
         if let bytesPerSecond { refill(bytesPerSecond, now) } else { allowance = 0 }
-        var called: [(waiter: Waiter, hasTurn: Bool)] = []
+        var ready: [(waiter: Waiter, hasTurn: Bool)] = []
         for entry in entries {
             let hasTurn: Bool = bytesPerSecond == nil || allowance > 0
             guard hasTurn || entry.deadlineNanoseconds <= now else { break }
             if allowance > 0 { allowance -= Double(entry.byteCount) }
-            called.append((entry.waiter, hasTurn))
+            ready.append((entry.waiter, hasTurn))
         }
-        entries.removeFirst(called.count)
-        return called
+        entries.removeFirst(ready.count)
+        return ready
     }
 
     private mutating func refill(_ bytesPerSecond: Double, _ now: UInt64) {

@@ -32,7 +32,7 @@ struct WriteBudget {
 
     /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
-        guard let short = memory.bytesPerSecond(takenByteCount: usedByteCount) else {
+        guard let short = memory.bytesPerSecond(usedByteCount: usedByteCount) else {
             return compactionBackpressure.bytesPerSecond
         }
         return min(short, compactionBackpressure.bytesPerSecond ?? .infinity)

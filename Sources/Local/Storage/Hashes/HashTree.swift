@@ -12,16 +12,16 @@ package struct HashTree: Sendable, Equatable {
     package struct Leaf: Sendable, Equatable {
         package let tokens: ClosedRange<Token>
         package let hash: LeafHash
-        package let life: LeafValidity
+        package let validity: LeafValidity
         /// False once data in the leaf has changed.
         fileprivate(set) var isKnown: Bool
         /// The leaf's index in the last saved tree, or −1 if it is not in it.
         fileprivate var savedIndex: Int32 = -1
 
-        package init(tokens: ClosedRange<Token>, hash: LeafHash, life: LeafValidity) {
+        package init(tokens: ClosedRange<Token>, hash: LeafHash, validity: LeafValidity) {
             self.tokens = tokens
             self.hash = hash
-            self.life = life
+            self.validity = validity
             self.isKnown = true
         }
     }
@@ -47,7 +47,7 @@ package struct HashTree: Sendable, Equatable {
     package func leaf(_ tokens: ClosedRange<Token>, _ frame: HashFrame) -> Leaf? {
         let index: Int = lowerBoundIndex(of: tokens.lowerBound)
         guard index < leaves.count, leaves[index].tokens == tokens, leaves[index].isKnown else { return nil }
-        return leaves[index].life.holds(for: frame) ? leaves[index] : nil
+        return leaves[index].validity.holds(for: frame) ? leaves[index] : nil
     }
 
     /// Returns the range of the first leaf, valid or not, that ends at or after a token.
@@ -136,10 +136,10 @@ package struct HashTree: Sendable, Equatable {
     /// Appends the valid leaves, and makes them the last saved tree.
     mutating func save(to writer: inout ByteWriter) {
         write(to: &writer)
-        var place: Int32 = 0
+        var savedIndex: Int32 = 0
         for index in leaves.indices {
-            leaves[index].savedIndex = leaves[index].isKnown ? place : -1
-            if leaves[index].isKnown { place += 1 }
+            leaves[index].savedIndex = leaves[index].isKnown ? savedIndex : -1
+            if leaves[index].isKnown { savedIndex += 1 }
         }
         stale = StaleLeaves()
         isSaved = true
@@ -154,9 +154,9 @@ package struct HashTree: Sendable, Equatable {
     /// Rebuilds a live tree from this decoded one, omitting the leaves that have changed since it was saved.
     func restored(without stale: StaleLeaves) -> HashTree {
         var tree = HashTree()
-        for (place, leaf) in leaves.enumerated() where !stale.contains(place) {
+        for (index, leaf) in leaves.enumerated() where !stale.contains(index) {
             var leaf: Leaf = leaf
-            leaf.savedIndex = Int32(truncatingIfNeeded: place)
+            leaf.savedIndex = Int32(truncatingIfNeeded: index)
             tree.leaves.append(leaf)
         }
         tree.stale = stale
@@ -191,10 +191,10 @@ extension HashTree {
             writer.write(leaf.hash.low)
             writer.write(leaf.hash.high)
             writer.write(leaf.hash.unitCount)
-            writer.write(leaf.life.expiredUntil)
-            writer.write(leaf.life.aliveUntil)
-            writer.write(leaf.life.newestOmittedTombstone)
-            writer.write(leaf.life.oldestTombstone)
+            writer.write(leaf.validity.expiredUntilSeconds)
+            writer.write(leaf.validity.aliveUntilSeconds)
+            writer.write(leaf.validity.newestOmittedTombstone)
+            writer.write(leaf.validity.oldestTombstone)
         }
     }
 
@@ -211,12 +211,12 @@ extension HashTree {
             let low: UInt64 = try reader.readUInt64()
             let high: UInt64 = try reader.readUInt64()
             let hash = LeafHash(low: low, high: high, unitCount: try reader.readUInt64())
-            var life = LeafValidity()
-            life.expiredUntil = try reader.readInt64()
-            life.aliveUntil = try reader.readInt64()
-            life.newestOmittedTombstone = try reader.readInt64()
-            life.oldestTombstone = try reader.readInt64()
-            leaves.append(Leaf(tokens: first...last, hash: hash, life: life))
+            var validity = LeafValidity()
+            validity.expiredUntilSeconds = try reader.readInt64()
+            validity.aliveUntilSeconds = try reader.readInt64()
+            validity.newestOmittedTombstone = try reader.readInt64()
+            validity.oldestTombstone = try reader.readInt64()
+            leaves.append(Leaf(tokens: first...last, hash: hash, validity: validity))
         }
         guard leaves.count <= HashTree.leafLimit else {
             throw .invalid(offset: reader.offset, what: "more leaves than a tree has")

@@ -61,13 +61,13 @@ final class HashTreeSaver: @unchecked Sendable {
         await hashGate.enter()
         defer { hashGate.leave() }
         guard shard.tableIDs.contains(where: { shard.table($0)?.hashCache.tree.hasUnsaved == true }) else { return }
-        let former: UInt64 = hashSaveNumber
+        let previousNumber: UInt64 = hashSaveNumber
         var body = ByteWriter()
         do throws(StorageError) {
             // Edit the manifest first, so that later changes are recorded against the file about to be written. A crash
             // in between leaves a manifest without its file, which only loses the hashes.
             try await shard.directory.editManifest { [self] _ in
-                hashSaveNumber = former &+ 1
+                hashSaveNumber = previousNumber &+ 1
                 for id in shard.tableIDs {
                     guard let table = shard.table(id), !table.hashCache.tree.isEmpty else { continue }
                     body.write(id.high)
@@ -77,13 +77,13 @@ final class HashTreeSaver: @unchecked Sendable {
             }
             let bytes: [UInt8] = body.array()
             savedHashByteCount = bytes.count
-            try await hashFile(former &+ 1).write(bytes)
+            try await hashFile(previousNumber &+ 1).write(bytes)
         } catch {
             for id in shard.tableIDs { shard.table(id)?.hashCache.tree.saveFailed() }
             return
         }
         do throws(DiskError) {
-            let path: String = shard.directory.folder + "/" + HashTreeFile.name(former)
+            let path: String = shard.directory.folder + "/" + HashTreeFile.name(previousNumber)
             if try await shard.host.disk.kind(of: path) != nil { try await shard.host.disk.remove(path) }
         } catch {
             // The next start removes it.

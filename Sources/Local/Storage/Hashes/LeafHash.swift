@@ -69,9 +69,9 @@ package struct HashFrame: Hashable, Sendable {
 /// The range of frames for which a leaf hash stays valid.
 package struct LeafValidity: Hashable, Sendable {
     /// The latest expiration time that was treated as past.
-    package var expiredUntil: Int64 = .min
+    package var expiredUntilSeconds: Int64 = .min
     /// The earliest expiration time that was treated as future.
-    package var aliveUntil: Int64 = .max
+    package var aliveUntilSeconds: Int64 = .max
     /// The creation time of the newest omitted tombstone.
     package var newestOmittedTombstone: Int64 = .min
     /// The creation time of the oldest hashed tombstone.
@@ -80,7 +80,7 @@ package struct LeafValidity: Hashable, Sendable {
     package init() {}
 
     package func holds(for frame: HashFrame) -> Bool {
-        expiredUntil <= frame.nowSeconds && frame.nowSeconds < aliveUntil
+        expiredUntilSeconds <= frame.nowSeconds && frame.nowSeconds < aliveUntilSeconds
             && newestOmittedTombstone < frame.purgeSeconds && frame.purgeSeconds <= oldestTombstone
     }
 
@@ -96,9 +96,9 @@ package struct LeafValidity: Hashable, Sendable {
     /// Accounts for a cell that expires at `seconds`.
     mutating func note(expiry seconds: Int64, _ frame: HashFrame) {
         if seconds > frame.nowSeconds {
-            aliveUntil = min(aliveUntil, seconds)
+            aliveUntilSeconds = min(aliveUntilSeconds, seconds)
         } else {
-            expiredUntil = max(expiredUntil, seconds)
+            expiredUntilSeconds = max(expiredUntilSeconds, seconds)
             note(tombstone: seconds, frame)
         }
     }

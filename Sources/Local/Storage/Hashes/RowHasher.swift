@@ -11,7 +11,7 @@ import Primitives
 package struct RowHasher: ~Copyable {
     package let frame: HashFrame
     /// The frames for which the hashes since `beginLeaf` are valid.
-    package private(set) var life = LeafValidity()
+    package private(set) var validity = LeafValidity()
     private let graceStart: Int64
     private var bytes = ByteWriter(capacity: 1_024)
     private var partition = UnitHash(low: 0, high: 0)
@@ -30,7 +30,7 @@ package struct RowHasher: ~Copyable {
     }
 
     package mutating func beginLeaf() {
-        life = LeafValidity()
+        validity = LeafValidity()
     }
 
     package mutating func beginPartition(_ token: Token, _ key: UnsafeRawBufferPointer) {
@@ -85,7 +85,7 @@ package struct RowHasher: ~Copyable {
     }
 
     private mutating func keeps(_ deletion: Deletion) -> Bool {
-        life.note(tombstone: deletion.localSeconds, frame)
+        validity.note(tombstone: deletion.localSeconds, frame)
         return deletion.localSeconds >= graceStart
     }
 
@@ -93,7 +93,7 @@ package struct RowHasher: ~Copyable {
     private mutating func purge(_ row: UnsafeRawBufferPointer) throws(StorageError) -> Bool {
         let row = unsafe RawSpan(_unsafeBytes: row)
         do throws(DecodingError) {
-            try noteLife(of: row)
+            try updateValidity(of: row)
             return try RowPurge.purge(
                 row, now: frame.nowSeconds, graceStart: graceStart, purgeableBefore: .max, to: &bytes)
         } catch {
@@ -101,16 +101,16 @@ package struct RowHasher: ~Copyable {
         }
     }
 
-    private mutating func noteLife(of row: RawSpan) throws(DecodingError) {
+    private mutating func updateValidity(of row: RawSpan) throws(DecodingError) {
         var reader = try RowReader(row)
         if reader.flags.isDisjoint(with: [.deletion, .mortal, .markerExpires]) { return }
-        if !reader.deletion.isNone { life.note(tombstone: reader.deletion.localSeconds, frame) }
-        if let marker = reader.marker, marker.isExpiring { life.note(expiry: marker.expiresSeconds, frame) }
+        if !reader.deletion.isNone { validity.note(tombstone: reader.deletion.localSeconds, frame) }
+        if let marker = reader.marker, marker.isExpiring { validity.note(expiry: marker.expiresSeconds, frame) }
         while let cell = try reader.next() {
             if cell.isTombstone {
-                life.note(tombstone: cell.seconds, frame)
+                validity.note(tombstone: cell.seconds, frame)
             } else if cell.isExpiring {
-                life.note(expiry: cell.seconds, frame)
+                validity.note(expiry: cell.seconds, frame)
             }
         }
     }

@@ -89,7 +89,7 @@ extension TableStore {
                 }
             }
             // The hashes reflect the start of the scan, so cache them only if nothing has changed since.
-            if hashCache.acceptsHashes(of: version) { keep(scan.done) }
+            if hashCache.acceptsHashes(of: version) { cacheLeaves(scan.done) }
             result.hashes += scan.done.map(\.hash)
             result.readByteCount += scan.readByteCount
             index += scan.done.count
@@ -98,7 +98,7 @@ extension TableStore {
     }
 
     /// Caches leaf hashes, except those that a pending flush will invalidate.
-    private func keep(_ leaves: [HashTree.Leaf]) {
+    private func cacheLeaves(_ leaves: [HashTree.Leaf]) {
         defer { shard.maintenance.hashSaver.saveHashesSoon() }
         hashCache.tree.put(
             frozen.isEmpty
@@ -121,7 +121,7 @@ private final class HashScan {
     /// The number of rows between checks of the clock.
     private static let rowsPerYield = 128
     /// How long a scan may run before it yields.
-    private static let turnNanoseconds: UInt64 = 500_000
+    private static let timeSliceNanoseconds: UInt64 = 500_000
 
     let command: ReadCommand
     private let leaves: [ClosedRange<Token>]
@@ -142,9 +142,9 @@ private final class HashScan {
     }
 
     func run(_ cursor: ReadCursor, time: any TimeSource, throttle: ByteThrottle) async throws(StorageError) {
-        var untilTurn: Int = HashScan.rowsPerYield
+        var rowsUntilYield: Int = HashScan.rowsPerYield
         var startNanoseconds: UInt64 = time.monotonicNanoseconds
-        var paidByteCount = 0
+        var throttledByteCount = 0
         while true {
             switch try cursor.step() {
             case .blocked:
@@ -152,23 +152,23 @@ private final class HashScan {
                 continue
             case .end:
                 while done.count < leaves.count { endLeaf() }
-                return try await throttle.spend(readByteCount - paidByteCount)
+                return try await throttle.spend(readByteCount - throttledByteCount)
             case .partition:
-                guard try begin(cursor) else { return try await throttle.spend(readByteCount - paidByteCount) }
+                guard try begin(cursor) else { return try await throttle.spend(readByteCount - throttledByteCount) }
             case .row:
                 readByteCount += cursor.clustering.count + cursor.row.count
                 if let unit = try hasher.row(cursor.clustering, cursor.row) { sum.add(unit) }
             }
-            untilTurn -= 1
-            guard untilTurn <= 0 else { continue }
-            untilTurn = HashScan.rowsPerYield
+            rowsUntilYield -= 1
+            guard rowsUntilYield <= 0 else { continue }
+            rowsUntilYield = HashScan.rowsPerYield
             if Task.isCancelled { throw .cancelled }
-            try await throttle.spend(readByteCount - paidByteCount)
-            paidByteCount = readByteCount
+            try await throttle.spend(readByteCount - throttledByteCount)
+            throttledByteCount = readByteCount
             let now: UInt64 = time.monotonicNanoseconds
             isLate = now > deadline
             // A simulated clock does not advance while code runs, so also yield when no time has passed.
-            guard now &- startNanoseconds >= HashScan.turnNanoseconds || now == startNanoseconds else { continue }
+            guard now &- startNanoseconds >= HashScan.timeSliceNanoseconds || now == startNanoseconds else { continue }
             await Task.yield()
             startNanoseconds = time.monotonicNanoseconds
         }
@@ -191,7 +191,7 @@ private final class HashScan {
     }
 
     private func endLeaf() {
-        done.append(HashTree.Leaf(tokens: leaves[done.count], hash: sum, life: hasher.life))
+        done.append(HashTree.Leaf(tokens: leaves[done.count], hash: sum, validity: hasher.validity))
         sum = .empty
         hasher.beginLeaf()
     }

@@ -18,7 +18,7 @@ public enum IndexTerms: Hashable, Sendable {
     /// Whether a scan from `start` that has reached `term` can still find matches.
     func reaches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
-        case .one(let wanted): wanted.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
+        case .one(let queryTerm): queryTerm.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
         case .range(_, let end, _): end.map { $0.withUnsafeBytes { ByteOrder.compare(term, $0) } < 0 } ?? true
         }
     }
@@ -26,7 +26,7 @@ public enum IndexTerms: Hashable, Sendable {
     /// Whether `term` matches.
     func matches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
-        case .one(let wanted): return wanted.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
+        case .one(let queryTerm): return queryTerm.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
         case .range(let start, let end, let pattern):
             guard start.withUnsafeBytes({ ByteOrder.compare($0, term) }) <= 0 else { return false }
             if let end, end.withUnsafeBytes({ ByteOrder.compare($0, term) }) <= 0 { return false }
@@ -124,11 +124,11 @@ public struct IndexCommand: Hashable, Sendable {
 
     /// Returns a command that reads the indexed column of the partitions to search.
     func rows(of target: IndexTarget) -> ReadCommand {
-        var wanted: PartitionRange = partitions
+        var remaining: PartitionRange = partitions
         if let after, case .range(_, let end) = partitions {
-            wanted = .range(start: .before(after.token, after.key), end: end)
+            remaining = .range(start: .before(after.token, after.key), end: end)
         }
-        return ReadCommand(partitions: wanted, columns: target.column.map { [$0] })
+        return ReadCommand(partitions: remaining, columns: target.column.map { [$0] })
     }
 }
 

@@ -46,19 +46,19 @@ enum IndexEntrySort {
         _ source: UnsafeMutableBufferPointer<Entry>, _ target: UnsafeMutableBufferPointer<Entry>,
         _ byte: (Entry) -> UInt64
     ) {
-        withUnsafeTemporaryAllocation(of: Int.self, capacity: 256) { places in
-            places.initialize(repeating: 0)
-            for entry in source { unsafe places[Int(byte(entry))] &+= 1 }
+        withUnsafeTemporaryAllocation(of: Int.self, capacity: 256) { bucketStarts in
+            bucketStarts.initialize(repeating: 0)
+            for entry in source { unsafe bucketStarts[Int(byte(entry))] &+= 1 }
             var sum = 0
             for value in 0..<256 {
-                let count: Int = unsafe places[value]
-                unsafe places[value] = sum
+                let count: Int = unsafe bucketStarts[value]
+                unsafe bucketStarts[value] = sum
                 sum &+= count
             }
             for entry in source {
                 let value = Int(byte(entry))
-                unsafe target[places[value]] = entry
-                unsafe places[value] &+= 1
+                unsafe target[bucketStarts[value]] = entry
+                unsafe bucketStarts[value] &+= 1
             }
         }
     }
@@ -70,13 +70,13 @@ enum IndexEntrySort {
         for index in entries.indices.dropFirst() {
             let entry: Entry = unsafe entries[index]
             let item = IndexRun.Item(entry: entry, records: records)
-            var place: Int = index
-            while place > 0, IndexRun.Item(entry: unsafe entries[place - 1], records: records).compare(item) > 0 {
-                unsafe entries[place] = entries[place - 1]
-                place -= 1
+            var slot: Int = index
+            while slot > 0, IndexRun.Item(entry: unsafe entries[slot - 1], records: records).compare(item) > 0 {
+                unsafe entries[slot] = entries[slot - 1]
+                slot -= 1
                 steps += 1
             }
-            unsafe entries[place] = entry
+            unsafe entries[slot] = entry
             if steps > 16 * entries.count { return false }
         }
         return true

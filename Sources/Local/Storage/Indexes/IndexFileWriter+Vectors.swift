@@ -28,10 +28,10 @@ extension IndexFileWriter {
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
-            runs.append(try await write(&sorter, hasCentres: false, as: runName(runs.count)))
+            runs.append(try await write(&sorter, includesCentroids: false, as: runName(runs.count)))
         }
-        if runs.isEmpty { return try await write(&sorter, hasCentres: true, as: name) }
-        runs.append(try await write(&sorter, hasCentres: true, as: runName(runs.count)))
+        if runs.isEmpty { return try await write(&sorter, includesCentroids: true, as: name) }
+        runs.append(try await write(&sorter, includesCentroids: true, as: runName(runs.count)))
         return try await write(
             merging: runs.map { $0.makeCursor(ReadCommand(partitions: .all), cache: nil) }, as: name)
     }
@@ -64,7 +64,7 @@ extension IndexFileWriter {
             if pacer.shouldYield() { try await pacer.throttleAndYield() }
         }
         if sample.isEmpty {
-            return (VectorLists(dimension: dimension, centres: Array(repeating: 0, count: dimension)), .exact)
+            return (VectorLists(dimension: dimension, centroids: Array(repeating: 0, count: dimension)), .exact)
         }
         let lists: VectorLists = await VectorLists(
             of: sample, dimension: dimension, count: VectorLists.count(of: seenCount), seed: generation ^ index.id)
@@ -73,18 +73,18 @@ extension IndexFileWriter {
 
     /// Writes the sorter's contents, one term per list, and empties the sorter.
     private func write(
-        _ sorter: inout VectorSorter, hasCentres: Bool, as name: String
+        _ sorter: inout VectorSorter, includesCentroids: Bool, as name: String
     ) async throws(StorageError) -> SSTable {
         let lists: VectorLists = sorter.lists
-        let groups: [VectorSorter.Groups] = sorter.take()
+        let groups: [VectorSorter.Groups] = sorter.removeGroups()
         return try await write(as: name) { (writer) throws(StorageError) in
-            if hasCentres {
-                var centres: VectorSorter.Groups = (0..<lists.count).map { list in
+            if includesCentroids {
+                var centroids: VectorSorter.Groups = (0..<lists.count).map { list in
                     (VectorEntries.centroidKey(list), VectorMath.value(lists.centroid(list)))
                 }
                 // An index file is never empty.
-                if centres.isEmpty { centres = [(IndexedRowKey.none, [])] }
-                try IndexFileWriter.add(centres, under: VectorEntries.centroidsTerm, to: writer)
+                if centroids.isEmpty { centroids = [(IndexedRowKey.none, [])] }
+                try IndexFileWriter.add(centroids, under: VectorEntries.centroidsTerm, to: writer)
             }
             for (list, groups) in groups.enumerated() where !groups.isEmpty {
                 try IndexFileWriter.add(groups, under: VectorEntries.term(ofList: list), to: writer)
@@ -94,10 +94,10 @@ extension IndexFileWriter {
     }
 
     static func add(
-        _ rows: [(place: [UInt8], value: [UInt8])], under term: [UInt8], to writer: SSTableWriter
+        _ rows: [(rowKey: [UInt8], value: [UInt8])], under term: [UInt8], to writer: SSTableWriter
     ) throws(StorageError) {
         writer.beginPartition(term)
-        for (place, value) in rows { try writer.addValue(value, at: place) }
+        for (rowKey, value) in rows { try writer.addValue(value, at: rowKey) }
         writer.endPartition()
     }
 }

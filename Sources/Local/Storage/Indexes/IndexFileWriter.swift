@@ -118,8 +118,8 @@ struct IndexFileWriter {
             // An index file is never empty. The empty term sorts first, and may also occur among the entries.
             writer.beginPartition(IndexTerm.empty)
             let none: [UInt8] = IndexedRowKey.none
-            try none.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
-                try writer.addRow(clustering: place, row: IndexRunCursor.markerOnlyRow)
+            try none.span.bytes.withUnsafeBytes { (rowKey) throws(StorageError) in
+                try writer.addRow(clustering: rowKey, row: IndexRunCursor.markerOnlyRow)
             }
             if !hasPartition || !entries.key.elementsEqual(IndexTerm.empty) { writer.endPartition() }
             while hasPartition {

@@ -128,7 +128,7 @@ final class IndexRun: @unchecked Sendable {
 
     /// The item is valid for the lifetime of the run.
     @inline(__always)
-    subscript(place: Int) -> Item { Item(entry: unsafe entries[place], records: start) }
+    subscript(index: Int) -> Item { Item(entry: unsafe entries[index], records: start) }
 
     /// Binary search for the first entry from `start` for which `isBefore` is false.
     private func firstIndex(from start: Int, where isBefore: (Item) -> Bool) -> Int {

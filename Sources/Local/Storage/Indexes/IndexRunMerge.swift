@@ -6,7 +6,7 @@ struct IndexRunMerge {
     private struct Head {
         var item: IndexRun.Item
         let run: Int
-        var place: Int
+        var position: Int
     }
 
     private let runs: [IndexRun]
@@ -16,7 +16,7 @@ struct IndexRunMerge {
     init(_ runs: [IndexRun]) {
         self.runs = runs
         for (number, run) in runs.enumerated() where run.count > 0 {
-            heads.append(Head(item: run[0], run: number, place: 0))
+            heads.append(Head(item: run[0], run: number, position: 0))
         }
         for index in stride(from: heads.count / 2, through: 0, by: -1) { sink(index) }
     }
@@ -32,10 +32,10 @@ struct IndexRunMerge {
     }
 
     private mutating func advance() {
-        let (run, place): (Int, Int) = (heads[0].run, heads[0].place + 1)
-        if place < runs[run].count {
-            heads[0].item = runs[run][place]
-            heads[0].place = place
+        let (run, position): (Int, Int) = (heads[0].run, heads[0].position + 1)
+        if position < runs[run].count {
+            heads[0].item = runs[run][position]
+            heads[0].position = position
         } else {
             heads.swapAt(0, heads.count - 1)
             heads.removeLast()
@@ -64,7 +64,7 @@ final class IndexRunCursor: SourceCursor {
     private var merge: IndexRunMerge
     private var term: IndexRun.Item?
     private var keyBytes = ByteWriter(capacity: 64)
-    private var placeBytes = ByteWriter(capacity: 64)
+    private var rowKeyBytes = ByteWriter(capacity: 64)
 
     private(set) var token: Token = .minimum
     let partitionDeletion: Deletion = .none
@@ -94,13 +94,13 @@ final class IndexRunCursor: SourceCursor {
 
     func nextRow() -> SourceStep {
         guard hasRow, let item = merge.next() else { return .end }
-        placeBytes.removeAll()
-        item.writeRowKey(to: &placeBytes)
+        rowKeyBytes.removeAll()
+        item.writeRowKey(to: &rowKeyBytes)
         return .ready
     }
 
     var key: UnsafeRawBufferPointer { keyBytes.withUnsafeBytes { $0 } }
-    var clustering: UnsafeRawBufferPointer { placeBytes.withUnsafeBytes { $0 } }
+    var clustering: UnsafeRawBufferPointer { rowKeyBytes.withUnsafeBytes { $0 } }
     var row: UnsafeRawBufferPointer { IndexRunCursor.markerOnlyRow }
 
     /// The body of a row that has only a row marker. It is never deallocated.

@@ -40,17 +40,17 @@ struct IndexRunSet: ~Copyable {
     }
 
     /// Whether the run at this index is worth merging with its predecessor.
-    private func shouldMerge(_ rowKey: Int) -> Bool {
-        guard runs[rowKey - 1].byteCount + runs[rowKey].byteCount < IndexEntryBatch.recordsByteLimit else {
+    private func shouldMerge(_ index: Int) -> Bool {
+        guard runs[index - 1].byteCount + runs[index].byteCount < IndexEntryBatch.recordsByteLimit else {
             return false
         }
-        let (before, count): (Int, Int) = (runs[rowKey - 1].count, runs[rowKey].count)
+        let (before, count): (Int, Int) = (runs[index - 1].count, runs[index].count)
         return before < 2 * count && before + count <= IndexRunSet.mergedCount
     }
 
-    private mutating func merge(_ rowKey: Int) {
-        runs[rowKey - 1] = IndexRun.merged(runs[rowKey - 1], runs[rowKey])
-        runs.remove(at: rowKey)
+    private mutating func merge(_ index: Int) {
+        runs[index - 1] = IndexRun.merged(runs[index - 1], runs[index])
+        runs.remove(at: index)
         runsByteCount = runs.reduce(0) { $0 + $1.byteCount }
     }
 

@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-typealias NeighborCandidate = (distance: Float, place: IndexedRowKey)
+typealias NeighborCandidate = (distance: Float, rowKey: IndexedRowKey)
 
 /// Collects the nearest distinct row keys that a search finds.
 struct NearestNeighbors {
@@ -21,8 +21,8 @@ struct NearestNeighbors {
     /// Whether any candidate was dropped.
     var isTruncated: Bool = false
 
-    init(limit: Int, in slice: ClusteringSlice, hasDoubles: Bool) {
-        (self.limit, self.slice, self.hasDuplicates) = (limit, slice, hasDoubles)
+    init(limit: Int, in slice: ClusteringSlice, hasDuplicates: Bool) {
+        (self.limit, self.slice, self.hasDuplicates) = (limit, slice, hasDuplicates)
     }
 
     var isFull: Bool { kept.count >= limit }

@@ -16,8 +16,8 @@ struct NearestSearch {
     private static let vectorsPerYield = 8_192
     /// The number of rows read between yields.
     private static let rowsPerYield = 64
-    /// Probing stops after this many consecutive unproductive lists: at least `least`, and 1/`share` of all lists.
-    private static let idleListLimit: (least: Int, share: Int) = (12, 24)
+    /// Probing stops after this many consecutive unproductive lists: at least `minimum`, and 1/`share` of all lists.
+    private static let idleListLimit: (minimum: Int, share: Int) = (12, 24)
     /// A list whose vectors are all `factor` times farther than the results belongs to another cluster, and the
     /// following lists probably do too. It counts as `weight` unproductive lists. Its centroid must also be `factor`
     /// times farther than the first one, because a source with no list for the query's cluster scatters the neighbors
@@ -42,7 +42,7 @@ struct NearestSearch {
     private let entryLimit: Int
     private var seenCount = 0
     /// The smallest distance among the rejected quantized vectors of the current list.
-    private var leastInList: Float = 0
+    private var minimumRejectedDistance: Float = 0
     /// The largest quantization step among the accepted vectors. Zero if all are exact.
     private var largestStep: Float = 0
 
@@ -61,11 +61,11 @@ struct NearestSearch {
         let slice = ClusteringSlice(
             start: IndexedRowKey.bound(command.partitions.start), end: IndexedRowKey.bound(command.partitions.end))
         // A row appears at most once per file.
-        let hasDoubles: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
+        let hasDuplicates: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
         self.resultLimit = max(1, min(command.placeLimit, NearestSearch.maximumCandidateCount))
-        let keptCount: Int = resultLimit + (hasDoubles ? resultLimit / 4 : 0)
+        let keptCount: Int = resultLimit + (hasDuplicates ? resultLimit / 4 : 0)
         self.found = NearestNeighbors(
-            limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDoubles: hasDoubles)
+            limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDuplicates: hasDuplicates)
         self.entryLimit = command.entryLimit
     }
 
@@ -97,9 +97,9 @@ struct NearestSearch {
         var current: [NeighborCandidate] = []
         for (number, entry) in entries.enumerated() {
             if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await Task.yield() }
-            if let distance = try await currentDistance(of: entry.place) {
+            if let distance = try await currentDistance(of: entry.rowKey) {
                 let before: Int = current.lastIndex { $0.distance <= distance } ?? -1
-                current.insert((distance, entry.place), at: before + 1)
+                current.insert((distance, entry.rowKey), at: before + 1)
                 if current.count > count + 1 { current.removeLast() }
             }
             // No later candidate is nearer than this entry's indexed distance.
@@ -114,10 +114,10 @@ struct NearestSearch {
 
     /// Returns the `count` nearest row keys, in ring order.
     private func answer(_ nearest: [NeighborCandidate], _ count: Int, isCut: Bool) -> IndexResponse {
-        let rowKeys: [(bytes: [UInt8], place: IndexedRowKey)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
+        let rowKeys: [(bytes: [UInt8], rowKey: IndexedRowKey)] = nearest.prefix(count).map { ($0.rowKey.bytes, $0.rowKey) }
         let isComplete: Bool = !isCut && nearest.count <= count
         return .places(
-            rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.place),
+            rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.rowKey),
             isComplete: isComplete, horizon: isComplete ? .infinity : horizon(at: nearest.prefix(count).last?.distance))
     }
 
@@ -132,8 +132,8 @@ struct NearestSearch {
     /// How much a true distance may exceed the indexed one. A fixed ratio would be too large for a query that is far
     /// from all vectors: their distances differ less, so overwritten vectors would be mistaken for current ones.
     private func allowance(at distance: Float) -> Float {
-        let quantisation: Float = queryVector.quantizationError(at: distance, step: largestStep)
-        return min(abs(distance) * tolerance, abs(distance) * NearestSearch.roundingError + quantisation)
+        let quantizationError: Float = queryVector.quantizationError(at: distance, step: largestStep)
+        return min(abs(distance) * tolerance, abs(distance) * NearestSearch.roundingError + quantizationError)
     }
 
     /// Returns the distance to the row's current vector, or nil if it has none.
@@ -175,13 +175,13 @@ struct NearestSearch {
 
     private mutating func search(_ vectors: VectorBatch) async {
         guard vectors.dimension == queryVector.numbers.count else { return }
-        let sought: QueryVector = self.queryVector
+        let query: QueryVector = self.queryVector
         for chunk in vectors.unclustered {
-            let distances: [Float] = sought.distances(to: chunk.numbers)
+            let distances: [Float] = query.distances(to: chunk.numbers)
             for (index, distance) in distances.enumerated() where found.accepts(distance) {
-                _ = chunk.places[index].withUnsafeBytes { found.add(distance, $0) }
+                _ = chunk.rowKeys[index].withUnsafeBytes { found.add(distance, $0) }
             }
-            await count(chunk.places.count)
+            await count(chunk.rowKeys.count)
         }
     }
 
@@ -194,20 +194,20 @@ struct NearestSearch {
         guard queryVector.similarity == .dotProduct, searched.count < lists.count else { return }
         let scale: Float = lists.medianLength / VectorLists.length(of: queryVector.numbers)
         guard scale.isFinite else { return }
-        let guide: QueryVector = QueryVector(VectorMath.value(queryVector.numbers.map { $0 * scale }), .euclidean)
-        try await search(source, lists, by: guide, &searched)
+        let probe: QueryVector = QueryVector(VectorMath.value(queryVector.numbers.map { $0 * scale }), .euclidean)
+        try await search(source, lists, by: probe, &searched)
     }
 
-    /// Probes the lists not yet in `searched` by distance from `guide`, until they stop yielding nearer vectors.
+    /// Probes the lists not yet in `searched` by distance from `probe`, until they stop yielding nearer vectors.
     private mutating func search(
-        _ source: Source, _ lists: VectorLists, by guide: QueryVector, _ searched: inout Set<Int>
+        _ source: Source, _ lists: VectorLists, by probe: QueryVector, _ searched: inout Set<Int>
     ) async throws(StorageError) {
-        let patience: Int = max(NearestSearch.idleListLimit.least, lists.count / NearestSearch.idleListLimit.share)
-        let distances: [Float] = guide.distances(to: lists.centroids)
-        let remoteCentre: Float = (distances.min() ?? 0) * NearestSearch.remote.factor
+        let idleLimit: Int = max(NearestSearch.idleListLimit.minimum, lists.count / NearestSearch.idleListLimit.share)
+        let distances: [Float] = probe.distances(to: lists.centroids)
+        let remoteCentroidDistance: Float = (distances.min() ?? 0) * NearestSearch.remote.factor
         var (idleCount, remoteCount): (Int, Int) = (0, 0)
         for (number, list) in ListOrder(distances).enumerated() {
-            leastInList = .infinity
+            minimumRejectedDistance = .infinity
             var isNearer: Bool = false
             if searched.insert(list).inserted {
                 let difference: QueryResidual = queryVector.residual(lists.centroid(list))
@@ -218,13 +218,13 @@ struct NearestSearch {
             }
             idleCount = isNearer ? 0 : idleCount + 1
             let isRemote: Bool =
-                leastInList.isFinite && leastInList > found.bound * NearestSearch.remote.factor
-                && distances[list] > remoteCentre
+                minimumRejectedDistance.isFinite && minimumRejectedDistance > found.bound * NearestSearch.remote.factor
+                && distances[list] > remoteCentroidDistance
             remoteCount = isRemote && !isNearer && queryVector.similarity != .dotProduct ? remoteCount + 1 : 0
-            let weighed: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
+            let weightedIdleCount: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // In unclustered data, neighbors are spread over many lists. The later the last hit, the longer the
             // expected gaps.
-            if weighed >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
+            if weightedIdleCount >= max(idleLimit, (number + 1 - idleCount) / 2), found.isFull {
                 found.isTruncated = true
                 return
             }
@@ -271,7 +271,7 @@ struct NearestSearch {
     private mutating func search(_ group: VectorGroup, _ difference: QueryResidual) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
         if group.form == .quantized {
-            leastInList = min(leastInList, difference.append(group, within: found.bound, to: &nearer))
+            minimumRejectedDistance = min(minimumRejectedDistance, difference.append(group, within: found.bound, to: &nearer))
         } else {
             for index in 0..<group.count {
                 let distance: Float = group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity

@@ -45,8 +45,8 @@ struct QueryVector {
     }
 
     /// Prepares the query for a list, whose vectors are stored as residuals from its centroid.
-    func residual(_ centre: [Float]) -> QueryResidual {
-        QueryResidual(self, centre)
+    func residual(_ centroid: [Float]) -> QueryResidual {
+        QueryResidual(self, centroid)
     }
 }
 
@@ -61,18 +61,18 @@ struct QueryResidual {
     /// quadratic otherwise.
     private let allowance: Float
 
-    fileprivate init(_ sought: QueryVector, _ centre: [Float]) {
-        self.isProduct = sought.similarity == .dotProduct
-        self.base = centre.withUnsafeBytes { centre in
-            centre.baseAddress.map { sought.distance(to: $0) } ?? 0
+    fileprivate init(_ query: QueryVector, _ centroid: [Float]) {
+        self.isProduct = query.similarity == .dotProduct
+        self.base = centroid.withUnsafeBytes { centroid in
+            centroid.baseAddress.map { query.distance(to: $0) } ?? 0
         }
         // Each component's RMS error is step / √12. Allow for 2.5 standard deviations, or twice the mean square.
         self.allowance =
-            sought.similarity == .dotProduct
-            ? 0.72 * sought.numbers.reduce(0) { $0 + $1 * $1 }.squareRoot() : Float(sought.numbers.count) / 6
+            query.similarity == .dotProduct
+            ? 0.72 * query.numbers.reduce(0) { $0 + $1 * $1 }.squareRoot() : Float(query.numbers.count) / 6
         // Limit the range so that the sum of products cannot overflow.
-        let most = Float(min(32_767, Int(Int32.max) / (127 * max(1, sought.numbers.count))))
-        (steps, step) = VectorMath.quantize(sought.numbers, less: isProduct ? nil : centre, most: most)
+        let most = Float(min(32_767, Int(Int32.max) / (127 * max(1, query.numbers.count))))
+        (steps, step) = VectorMath.quantize(query.numbers, less: isProduct ? nil : centroid, most: most)
     }
 
     /// Appends the vectors of a quantized group whose approximate distance is at most `bound`, and returns the smallest
@@ -80,7 +80,7 @@ struct QueryResidual {
     ///
     /// Hot: runs over all vectors that a search examines.
     func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) -> Float {
-        var least: Float = .infinity
+        var minimum: Float = .infinity
         let (isProduct, base, step, allowance): (Bool, Float, Float, Float) = (isProduct, base, step, allowance)
         withUnsafeTemporaryAllocation(of: Int32.self, capacity: 256) { (buffer: UnsafeMutableBufferPointer<Int32>) in
             for first in stride(from: 0, to: group.count, by: 256) {
@@ -95,13 +95,13 @@ struct QueryResidual {
                         ? base - product - allowance * scale.step
                         : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
                     if distance > bound {
-                        least = distance < least ? distance : least
+                        minimum = distance < minimum ? distance : minimum
                         continue
                     }
                     near.append((first + offset, distance.isNaN ? .infinity : isProduct ? distance : max(0, distance)))
                 }
             }
         }
-        return least
+        return minimum
     }
 }

@@ -35,18 +35,18 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                 do throws(StorageError) {
                     let writer = IndexFileWriter(
                         shard: shard, table: table, index: index, generation: file.generation, throttle: throttle)
-                    let made: SSTable
+                    let indexFile: SSTable
                     // Vector and full-text indexes are always built by reading the SSTable.
                     if index.target.hasTermEntries, let entries = memtable?.index(index.id) {
-                        made = try await writer.write(entries)
+                        indexFile = try await writer.write(entries)
                     } else if let old = index.files(worthMerging: inputs, into: file),
                         let merged = try? await writer.merge(old)
                     {
-                        made = merged
+                        indexFile = merged
                     } else {
-                        made = try await writer.write(from: file.table)
+                        indexFile = try await writer.write(from: file.table)
                     }
-                    index.add(made, for: file.generation)
+                    index.add(indexFile, for: file.generation)
                     // The index may have been dropped in the meantime.
                     if !table.indexes.contains(where: { $0 === index }) {
                         shard.directory.retire(index.remove([file.generation]))
@@ -149,12 +149,12 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
             requestIndexing(table)
         }
         let writer = IndexFileWriter(shard: shard, table: table, index: index, generation: file.generation)
-        let made: SSTable = try await writer.write(from: file.table)
+        let indexFile: SSTable = try await writer.write(from: file.table)
         shard.directory.retire(index.remove([file.generation]), isReplaced: true)
-        index.add(made, for: file.generation)
-        let isWanted: Bool =
+        index.add(indexFile, for: file.generation)
+        let isStillNeeded: Bool =
             table.sstables.contains { $0.generation == file.generation } && table.indexes.contains { $0 === index }
-        if !isWanted { shard.directory.retire(index.remove([file.generation])) }
+        if !isStillNeeded { shard.directory.retire(index.remove([file.generation])) }
     }
 
     /// Cancels the background task and waits for it to finish.

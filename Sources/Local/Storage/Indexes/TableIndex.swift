@@ -64,22 +64,22 @@ final class TableIndex {
         let term = IndexTerms.one(VectorEntries.centroidsTerm)
         let cursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: term.partitions), cache: cache)], isReversed: false)
-        var centres: [Float] = []
+        var centroids: [Float] = []
         var dimension = 0
         while true {
             switch try cursor.step() {
             case .end:
-                let read = VectorLists(dimension: dimension, centres: centres)
+                let read = VectorLists(dimension: dimension, centroids: centroids)
                 if files[generation] === file { lists[generation] = read }
                 return read
             case .blocked: try await cursor.load()
             case .partition: break
             case .row:
-                let centre: [Float] = VectorMath.numbers(
+                let centroid: [Float] = VectorMath.numbers(
                     try IndexValue.value(of: cursor.row, in: file), isNormal: false)
-                if centre.isEmpty { continue }
-                dimension = centre.count
-                centres += centre
+                if centroid.isEmpty { continue }
+                dimension = centroid.count
+                centroids += centroid
             }
         }
     }

@@ -5,10 +5,10 @@ import Primitives
 extension TableStore {
     /// Updates the indexes to match the current table definition.
     func updateIndexes() {
-        let wanted: [ColumnIndex] = definition.indexes
-        if wanted.isEmpty, indexes.isEmpty { return }
+        let defined: [ColumnIndex] = definition.indexes
+        if defined.isEmpty, indexes.isEmpty { return }
         let known: [TableIndex] = indexes
-        indexes = wanted.map { column in
+        indexes = defined.map { column in
             // A new field can change the version of the terms, and with it the ID. The index is then rebuilt.
             let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
             guard let index = known.first(where: { $0.id == target.id }) else {
@@ -166,7 +166,7 @@ struct IndexTermSearch {
         if case .one = terms { isOne = true }
         let cursor = ReadCursor(sources: sources, isReversed: false)
         var stepCount = 0
-        var placeCount = 0
+        var rowKeyCount = 0
         while true {
             switch try cursor.step() {
             case .end: return true
@@ -174,10 +174,10 @@ struct IndexTermSearch {
             case .partition: if !terms.matches(cursor.key) { cursor.skipPartition() }
             case .row:
                 found.add([UInt8](cursor.clustering))
-                placeCount += 1
+                rowKeyCount += 1
                 // The row keys of a single term are sorted.
-                if isOne, placeCount > found.limit { return true }
-                if !isOne, placeCount > command.entryLimit { return false }
+                if isOne, rowKeyCount > found.limit { return true }
+                if !isOne, rowKeyCount > command.entryLimit { return false }
             }
             stepCount += 1
             if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
@@ -189,7 +189,7 @@ struct IndexTermSearch {
         guard let start = RowKeyBound(slice.start) else { return true }
         let end = RowKeyBound(slice.end)
         var next: Int = run.lowerBound(terms.start)
-        var (placeCount, skippedCount) = (0, 0)
+        var (rowKeyCount, skippedCount) = (0, 0)
         while next < run.count {
             let term: IndexRun.Item = run[next]
             guard term.withTerm({ terms.reaches($0) }) else { return true }
@@ -208,18 +208,18 @@ struct IndexTermSearch {
                 // A run has an entry for each write, so it can contain adjacent duplicates.
                 if next > 0, run[next].compare(run[next - 1]) == 0 {
                     #if PLANTS
-                    if InjectedBug.isEnabled(.indexCountsDuplicates) { placeCount += 1 }
+                    if InjectedBug.isEnabled(.indexCountsDuplicates) { rowKeyCount += 1 }
                     #endif
                     next += 1
                     continue
                 }
                 found.add(run[next].rowKey)
                 next += 1
-                placeCount += 1
+                rowKeyCount += 1
                 // The row keys of a single term are sorted.
-                if placeCount > found.limit, case .one = terms { return true }
-                if placeCount > command.entryLimit { return false }
-                if placeCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
+                if rowKeyCount > found.limit, case .one = terms { return true }
+                if rowKeyCount > command.entryLimit { return false }
+                if rowKeyCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
             }
         }
         return true
@@ -229,7 +229,7 @@ struct IndexTermSearch {
     private mutating func searchRows() async throws(StorageError) -> Bool {
         if view.rows.isEmpty { return true }
         let cursor = ReadCursor(sources: view.rows, isReversed: false)
-        var (stepCount, placeCount) = (0, 0)
+        var (stepCount, rowKeyCount) = (0, 0)
         var work: TermWorkBudget = TermWorkBudget()
         while true {
             let step: ReadCursor.Step = try cursor.step()
@@ -238,14 +238,14 @@ struct IndexTermSearch {
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
             let comparisonCount: Int = terms.count * command.terms.count
             // Skip an expensive comparison: the coordinator checks each row anyway, without comparing all pairs.
-            let isWanted: Bool =
+            let isMatch: Bool =
                 comparisonCount > TermWorkBudget.unitsPerYield
                 || terms.contains { term in
                     term.withUnsafeBytes { bytes in command.terms.contains { $0.matches(bytes) } }
                 }
-            if isWanted, found.add(index.target.rowKey(of: cursor), from: slice) { placeCount += 1 }
+            if isMatch, found.add(index.target.rowKey(of: cursor), from: slice) { rowKeyCount += 1 }
             // The rows are scanned in order.
-            if placeCount > found.limit { return true }
+            if rowKeyCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }
             if work.shouldYield(cursor, at: step, comparisonCount: comparisonCount), await !yieldWithinDeadline() {

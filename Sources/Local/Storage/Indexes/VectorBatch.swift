@@ -7,7 +7,7 @@ struct VectorBatch {
     /// Contiguously stored vectors. An append during a search copies at most one chunk.
     struct Chunk {
         fileprivate(set) var numbers: [Float] = []
-        fileprivate(set) var places: [[UInt8]] = []
+        fileprivate(set) var rowKeys: [[UInt8]] = []
     }
 
     private static var chunkNumberCount: Int { internalLimit(64 << 10, small: 8) }
@@ -28,7 +28,7 @@ struct VectorBatch {
     var chunksToCluster: ArraySlice<Chunk>? {
         let full: ArraySlice<Chunk> = unclustered.dropLast()
         // Groups store the dimension in 16 bits.
-        guard full.count * (full.first?.places.count ?? 0) >= VectorBatch.clusteredCount, dimension <= Int(UInt16.max)
+        guard full.count * (full.first?.rowKeys.count ?? 0) >= VectorBatch.clusteredCount, dimension <= Int(UInt16.max)
         else { return nil }
         var start: Int = full.startIndex
         for cluster in clusters.reversed() {
@@ -53,7 +53,7 @@ struct VectorBatch {
         }
         let last: Int = chunks.count - 1
         VectorMath.append(value, isNormal: isNormal, to: &chunks[last].numbers)
-        chunks[last].places.append(rowKey)
+        chunks[last].rowKeys.append(rowKey)
         // The value counts twice to allow for spare capacity and a cluster.
         byteCount += 2 * value.count + rowKey.count + 64
     }

@@ -13,7 +13,7 @@ struct VectorCluster: Sendable {
 
     /// Yields periodically to other tasks on the event loop.
     init(_ chunks: ArraySlice<VectorBatch.Chunk>, dimension: Int, _ similarity: VectorSimilarity, seed: UInt64) async {
-        let count: Int = chunks.reduce(0) { $0 + $1.places.count }
+        let count: Int = chunks.reduce(0) { $0 + $1.rowKeys.count }
         var sample: [Float] = []
         await VectorCluster.visit(chunks, dimension, similarity, every: 1 + count / VectorCluster.sampleCount) {
             vector, _ in
@@ -24,7 +24,7 @@ struct VectorCluster: Sendable {
             of: sample, dimension: dimension, count: VectorLists.count(of: count), seed: seed)
         var sorter: VectorSorter = VectorSorter(lists, await VectorGroup.Form.chosen(for: sample, in: lists))
         await VectorCluster.visit(chunks, dimension, similarity, every: 1) { sorter.add($0, at: $1) }
-        (self.chunkCount, self.lists, self.groups) = (chunks.count, lists, sorter.take().map { $0.map(\.value) })
+        (self.chunkCount, self.lists, self.groups) = (chunks.count, lists, sorter.removeGroups().map { $0.map(\.value) })
     }
 
     /// Skips invalid vectors, which no search returns.
@@ -34,13 +34,13 @@ struct VectorCluster: Sendable {
     ) async {
         var number: Int = 0
         for chunk in chunks {
-            for (index, place) in chunk.places.enumerated() {
+            for (index, rowKey) in chunk.rowKeys.enumerated() {
                 number += 1
                 if number % (64 * stride) == 0 { await Task.yield() }
                 guard number % stride == 0 else { continue }
                 let vector: [Float] = Array(chunk.numbers[(index * dimension)..<((index + 1) * dimension)])
                 let squaredLength: Float = unsafe VectorMath.dotProduct(vector, vector, dimension)
-                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { consumer(vector, place) }
+                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { consumer(vector, rowKey) }
             }
         }
     }

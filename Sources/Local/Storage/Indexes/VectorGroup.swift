@@ -26,23 +26,23 @@ struct VectorGroup {
             let dimension: Int = lists.dimension
             guard Form(dimension: dimension) == .quantized else { return .exact }
             let count: Int = sample.count / dimension
-            var (probeCount, blurredCount): (Int, Int) = (0, 0)
+            var (probeCount, impreciseCount): (Int, Int) = (0, 0)
             for probe in stride(from: 0, to: count, by: max(1, count / 32)) {
                 probeCount += 1
-                if isBlurred(probe, of: sample, in: lists) { blurredCount += 1 }
+                if isImprecise(probe, of: sample, in: lists) { impreciseCount += 1 }
                 await Task.yield()
             }
-            return blurredCount * 8 > probeCount ? .exact : .quantized
+            return impreciseCount * 8 > probeCount ? .exact : .quantized
         }
 
         /// Whether a vector's quantization error exceeds a tenth of the distance to its nearest neighbor.
-        private static func isBlurred(_ probe: Int, of sample: [Float], in lists: VectorLists) -> Bool {
+        private static func isImprecise(_ probe: Int, of sample: [Float], in lists: VectorLists) -> Bool {
             let (dimension, count): (Int, Int) = (lists.dimension, sample.count / lists.dimension)
             return sample.withUnsafeBufferPointer { numbers in
                 guard let start = numbers.baseAddress else { return false }
                 let vector: UnsafePointer<Float> = unsafe start + probe * dimension
-                let centre: [Float] = unsafe lists.centroid(lists.list(of: vector))
-                let largest: Float = centre.indices.reduce(0) { max($0, abs(unsafe vector[$1] - centre[$1])) }
+                let centroid: [Float] = unsafe lists.centroid(lists.list(of: vector))
+                let largest: Float = centroid.indices.reduce(0) { max($0, abs(unsafe vector[$1] - centroid[$1])) }
                 let step: Float = largest / VectorGroup.largestStepCount
                 let squaredError: Float = step * step * Float(dimension) / 12
                 return stride(from: 0, to: count, by: max(1, count / 2_048)).contains { other in
@@ -103,10 +103,10 @@ struct VectorGroup {
         }
     }
 
-    /// Calls `body` with the row keys of the vectors at the indexes in `wanted`, which must be ascending.
-    func visitRowKeys(_ wanted: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
+    /// Calls `body` with the row keys of the vectors at the indexes in `indexes`, which must be ascending.
+    func visitRowKeys(_ indexes: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
         var (offset, index): (Int, Int) = (rowKeysOffset, 0)
-        for number in wanted {
+        for number in indexes {
             while true {
                 guard bytes.count - offset >= 4 else { return }
                 let size = Int(UInt32(bigEndian: unsafe bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
@@ -132,35 +132,35 @@ struct VectorGroupWriter {
     private let form: VectorGroup.Form
     private var scales: [UInt8] = []
     private var numbers: [UInt8] = []
-    private var places: [UInt8] = []
+    private var rowKeys: [UInt8] = []
     private var count = 0
 
     init(_ form: VectorGroup.Form) {
         self.form = form
     }
 
-    var byteCount: Int { scales.count + numbers.count + places.count }
+    var byteCount: Int { scales.count + numbers.count + rowKeys.count }
     var isEmpty: Bool { count == 0 }
     var isFull: Bool { numbers.count >= VectorGroupWriter.byteLimit || count == Int(UInt16.max) }
 
-    /// Adds a vector. `centre` is the centroid of its list.
-    mutating func add(_ vector: [Float], at rowKey: [UInt8], from centre: [Float]) {
+    /// Adds a vector. `centroid` is the centroid of its list.
+    mutating func add(_ vector: [Float], at rowKey: [UInt8], from centroid: [Float]) {
         count += 1
         let size = UInt32(truncatingIfNeeded: rowKey.count)
-        withUnsafeBytes(of: size.bigEndian) { places.append(contentsOf: $0) }
-        places += rowKey
+        withUnsafeBytes(of: size.bigEndian) { rowKeys.append(contentsOf: $0) }
+        rowKeys += rowKey
         guard form == .quantized else {
             for number in vector { append(number, to: \.numbers) }
             return
         }
         var largest: Float = 0
-        for index in vector.indices { largest = max(largest, abs(vector[index] - centre[index])) }
+        for index in vector.indices { largest = max(largest, abs(vector[index] - centroid[index])) }
         let step: Float = largest / VectorGroup.largestStepCount
         // A vector with an infinite component is not near any other.
         let inverse: Float = step > 0 && step.isFinite ? 1 / step : 0
         var squaredSteps: Int = 0
         for index in vector.indices {
-            let exact: Float = ((vector[index] - centre[index]) * inverse).rounded()
+            let exact: Float = ((vector[index] - centroid[index]) * inverse).rounded()
             let steps: Int8 = exact.isFinite ? Int8(max(-127, min(127, exact))) : 0
             squaredSteps += Int(steps) * Int(steps)
             numbers.append(UInt8(bitPattern: steps))
@@ -183,7 +183,7 @@ struct VectorGroupWriter {
         writer.write(UInt16(truncatingIfNeeded: count))
         writer.write(scales)
         writer.write(numbers)
-        writer.write(places)
+        writer.write(rowKeys)
         self = VectorGroupWriter(form)
         return writer.array()
     }

@@ -37,9 +37,9 @@ struct VectorLists: Sendable {
     }
 
     /// Restores the lists from stored centroids.
-    init(dimension: Int, centres: [Float]) {
+    init(dimension: Int, centroids: [Float]) {
         self.dimension = dimension
-        self.centroids = centres
+        self.centroids = centroids
         measureCentroids()
     }
 
@@ -47,21 +47,21 @@ struct VectorLists: Sendable {
     init(of sample: [Float], dimension: Int, count: Int, seed: UInt64) async {
         self.dimension = dimension
         let points = Array(0..<(sample.count / max(1, dimension)))
-        let wanted: Int = max(1, min(count, points.count / 8))
+        let listCount: Int = max(1, min(count, points.count / 8))
         var generator = SeededGenerator(seed: seed)
-        let groupCount: Int = max(1, Int(Double(wanted).squareRoot()))
+        let groupCount: Int = max(1, Int(Double(listCount).squareRoot()))
         let top = await VectorLists.cluster(sample, points, dimension, groupCount, &generator)
         var distances: [Float] = []
         for members in top.members where !members.isEmpty {
-            let share: Int = max(1, wanted * members.count / max(1, points.count))
+            let share: Int = max(1, listCount * members.count / max(1, points.count))
             let lists = await VectorLists.cluster(sample, members, dimension, share, &generator)
             let start: Int = self.count
             for (index, points) in lists.members.enumerated() where !points.isEmpty {
-                let centre: [Float] = Array(lists.centres[(index * dimension)..<((index + 1) * dimension)])
-                centroids += centre
+                let centroid: [Float] = Array(lists.centroids[(index * dimension)..<((index + 1) * dimension)])
+                centroids += centroid
                 distances += points.prefix(VectorLists.measuredCount).map { (point: Int) -> Float in
                     let vector: [Float] = Array(sample[(point * dimension)..<((point + 1) * dimension)])
-                    return unsafe VectorMath.squaredDistance(vector, centre, dimension)
+                    return unsafe VectorMath.squaredDistance(vector, centroid, dimension)
                 }
             }
             groups.append(start..<self.count)
@@ -87,14 +87,14 @@ struct VectorLists: Sendable {
     /// Returns the index of the list that a vector belongs to.
     func list(of vector: UnsafePointer<Float>) -> Int {
         if count <= 1 { return 0 }
-        return centroids.withUnsafeBufferPointer { centres in
-            groupCentroids.withUnsafeBufferPointer { groupCentres in
+        return centroids.withUnsafeBufferPointer { centroids in
+            groupCentroids.withUnsafeBufferPointer { groupCentroids in
                 // The nearest list may be in the second nearest group.
                 var (first, second): ((Float, Int), (Float, Int)) = ((.infinity, 0), (.infinity, 0))
                 for group in groups.indices {
-                    guard let centre = groupCentres.baseAddress else { break }
+                    guard let centroid = groupCentroids.baseAddress else { break }
                     let distance: Float = unsafe VectorMath.squaredDistance(
-                        vector, centre + group * dimension, dimension)
+                        vector, centroid + group * dimension, dimension)
                     if distance < first.0 {
                         (second, first) = (first, (distance, group))
                     } else if distance < second.0 {
@@ -104,9 +104,9 @@ struct VectorLists: Sendable {
                 var (best, nearest): (Float, Int) = (.infinity, 0)
                 func compare(_ lists: Range<Int>) {
                     for list in lists {
-                        guard let centre = centres.baseAddress else { break }
+                        guard let centroid = centroids.baseAddress else { break }
                         let distance: Float = unsafe VectorMath.squaredDistance(
-                            vector, centre + list * dimension, dimension)
+                            vector, centroid + list * dimension, dimension)
                         if distance < best { (best, nearest) = (distance, list) }
                     }
                 }
@@ -131,39 +131,39 @@ struct VectorLists: Sendable {
 
     private static func cluster(
         _ sample: [Float], _ points: [Int], _ dimension: Int, _ count: Int, _ generator: inout SeededGenerator
-    ) async -> (centres: [Float], members: [[Int]]) {
-        var centres: [Float] = []
+    ) async -> (centroids: [Float], members: [[Int]]) {
+        var centroids: [Float] = []
         for _ in 0..<count {
             let point: Int = points[Int(generator.next() % UInt64(points.count))]
-            centres += sample[(point * dimension)..<((point + 1) * dimension)]
+            centroids += sample[(point * dimension)..<((point + 1) * dimension)]
         }
         var members: [[Int]] = []
         for _ in 0..<rounds {
             members = Array(repeating: [], count: count)
-            for (place, point) in points.enumerated() {
-                members[nearest(sample, point, centres, dimension, count)].append(point)
-                if place % pointsPerYield == 0 { await Task.yield() }
+            for (index, point) in points.enumerated() {
+                members[nearest(sample, point, centroids, dimension, count)].append(point)
+                if index % pointsPerYield == 0 { await Task.yield() }
             }
             for (index, own) in members.enumerated() where !own.isEmpty {
-                centres.replaceSubrange(
+                centroids.replaceSubrange(
                     (index * dimension)..<((index + 1) * dimension), with: mean(sample, own, dimension))
                 await Task.yield()
             }
         }
-        return (centres, members)
+        return (centroids, members)
     }
 
     private static func nearest(
-        _ sample: [Float], _ point: Int, _ centres: [Float], _ dimension: Int, _ count: Int
+        _ sample: [Float], _ point: Int, _ centroids: [Float], _ dimension: Int, _ count: Int
     ) -> Int {
         sample.withUnsafeBufferPointer { sample in
-            centres.withUnsafeBufferPointer { centres in
-                guard let start = sample.baseAddress, let centre = centres.baseAddress else { return 0 }
+            centroids.withUnsafeBufferPointer { centroids in
+                guard let start = sample.baseAddress, let centroid = centroids.baseAddress else { return 0 }
                 let vector: UnsafePointer<Float> = unsafe start + point * dimension
                 var (best, nearest): (Float, Int) = (.infinity, 0)
                 for index in 0..<count {
                     let distance: Float = unsafe VectorMath.squaredDistance(
-                        vector, centre + index * dimension, dimension)
+                        vector, centroid + index * dimension, dimension)
                     if distance < best { (best, nearest) = (distance, index) }
                 }
                 return nearest

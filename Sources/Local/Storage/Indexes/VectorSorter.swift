@@ -1,7 +1,7 @@
 /// Assigns vectors to their lists.
 struct VectorSorter {
     /// The encoded groups of one list, each with its clustering key in the index file.
-    typealias Groups = [(place: [UInt8], value: [UInt8])]
+    typealias Groups = [(rowKey: [UInt8], value: [UInt8])]
 
     let lists: VectorLists
     private var open: [VectorGroupWriter]
@@ -31,7 +31,7 @@ struct VectorSorter {
     }
 
     /// Removes and returns the groups of every list.
-    mutating func take() -> [Groups] {
+    mutating func removeGroups() -> [Groups] {
         for list in open.indices where !open[list].isEmpty { close(list) }
         defer {
             full = Array(repeating: [], count: lists.count)

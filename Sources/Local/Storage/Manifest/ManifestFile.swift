@@ -38,9 +38,9 @@ package struct ManifestFile: Sendable {
 
     /// Returns the body, or nil if the file does not exist.
     ///
-    /// - Parameter hear: called with the primary's error if it was restored from the copy.
+    /// - Parameter observer: called with the primary's error if it was restored from the copy.
     /// - Throws: `.damaged` if the file is corrupt and there is no intact copy.
-    package func read(_ hear: (StorageError) -> Void = { _ in }) async throws(StorageError) -> [UInt8]? {
+    package func read(_ observer: (StorageError) -> Void = { _ in }) async throws(StorageError) -> [UInt8]? {
         var corruption: StorageError?
         do throws(StorageError) {
             let body: [UInt8]? = try await read(path)
@@ -60,7 +60,7 @@ package struct ManifestFile: Sendable {
             return nil
         }
         try await write(body)
-        hear(corruption ?? .damaged(file: path, offset: 0, reason: "it is missing"))
+        observer(corruption ?? .damaged(file: path, offset: 0, reason: "it is missing"))
         return body
     }
 

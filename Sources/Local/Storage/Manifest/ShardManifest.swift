@@ -115,7 +115,7 @@ package struct ShardManifest: Equatable, Sendable {
     }
 
     /// Removes the entries of dropped tables, once the commit log no longer contains their writes.
-    package mutating func forgetDropped() {
+    package mutating func removeDroppedTables() {
         tables.removeAll { $0.isDropped }
     }
 

@@ -340,11 +340,11 @@ public final class Memtable: @unchecked Sendable {
     }
 
     private func put(_ body: UnsafeRawBufferPointer, over older: RowVersion?, at slot: UnsafeMutableRawPointer) {
-        let made: (block: UnsafeMutableRawPointer, byteCount: Int) =
+        let allocation: (block: UnsafeMutableRawPointer, byteCount: Int) =
             arena.allocateReplaceable(RowVersion.headByteCount &+ body.count)
-        let version = RowVersion(made.block)
-        version.fill(body, capacity: made.byteCount &- RowVersion.headByteCount, older: older)
-        unsafe slot.storeBytes(of: made.block, as: UnsafeMutableRawPointer?.self)
+        let version = RowVersion(allocation.block)
+        version.fill(body, capacity: allocation.byteCount &- RowVersion.headByteCount, older: older)
+        unsafe slot.storeBytes(of: allocation.block, as: UnsafeMutableRawPointer?.self)
     }
 
     private func release(_ version: RowVersion) {

@@ -108,10 +108,10 @@ package final class MemtableCursor: SourceCursor {
     /// Advances to the next partition in the range and sets `token`.
     private func advance() -> MemtablePartition? {
         guard !isAtEnd, let root = memtable.root else { return nil }
-        if wholeTokens == nil, case .one(let wanted, let wantedKey) = command.partitions {
+        if wholeTokens == nil, case .one(let targetToken, let targetKey) = command.partitions {
             isAtEnd = true
-            token = wanted
-            return wantedKey.withUnsafeBytes { memtable.find(wanted, $0) }
+            token = targetToken
+            return targetKey.withUnsafeBytes { memtable.find(targetToken, $0) }
         }
         let tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
         guard var position = nextPosition(tree), let item = ArenaTree.item(at: &position) else { return nil }
@@ -175,13 +175,13 @@ package final class MemtableCursor: SourceCursor {
         guard let rest = partition.extras, rest.rangesNumber > 0 else { return [] }
         let all: RangeDeletions = memtable.ranges[rest.rangesNumber - 1]
         if slices.count == 1, slices[0] == .everything { return all.ranges }
-        var wanted: [RangeDeletion] = []
+        var selected: [RangeDeletion] = []
         for slice in slices {
-            for range in all.intersecting(start: slice.start, end: slice.end) where range.start != wanted.last?.start {
-                wanted.append(range)
+            for range in all.intersecting(start: slice.start, end: slice.end) where range.start != selected.last?.start {
+                selected.append(range)
             }
         }
-        return wanted
+        return selected
     }
 
     // MARK: Rows
@@ -220,7 +220,7 @@ package final class MemtableCursor: SourceCursor {
         lastPosition = max(lastPosition, partition.lastPosition)
         let slice: ClusteringSlice = slices[isReversed ? slices.count - 1 - sliceIndex : sliceIndex]
         let isOpen: Bool = isReversed ? slice.start.isEmpty : slice.isOpenEnded
-        var taken: TreePosition = position
+        var lastAdded: TreePosition = position
         (isReversed ? slice.start : slice.end).withUnsafeBytes { edge in
             while true {
                 if !isReversed { position.index &+= 1 }
@@ -231,10 +231,10 @@ package final class MemtableCursor: SourceCursor {
                 guard isOpen || (ByteOrder.compare(next.key, edge) < 0) != isReversed, next.newest.older == nil,
                     batch.add(clustering: next.key, body: next.newest.body, before: bound)
                 else { return }
-                taken = position
+                lastAdded = position
             }
         }
-        (rowPosition, currentRow) = (taken, MemtableRow(taken.item))
+        (rowPosition, currentRow) = (lastAdded, MemtableRow(lastAdded.item))
         return false
     }
 
@@ -271,9 +271,9 @@ package final class MemtableCursor: SourceCursor {
         }
         let tree = ArenaTree(root: rows, keyOffset: MemtableRow.keyOffset)
         var position: TreePosition
-        if var place = rowPosition, rowChangeCount == memtable.treeChangeCount {
-            if !isReversed { place.index += 1 }
-            position = place
+        if var saved = rowPosition, rowChangeCount == memtable.treeChangeCount {
+            if !isReversed { saved.index += 1 }
+            position = saved
         } else if let current = currentRow {
             let key = TreeKey(current.key)
             position = isReversed ? tree.lowerBound(key).position : MemtableCursor.position(after: key, tree)

@@ -20,12 +20,12 @@ struct PartitionHashIndex {
 
     #if PLANTS
     /// Memtables are small in the simulation.
-    static var thresholds: (partitionCount: Int, expectingByteCount: Int) { (16, 0) }
+    static var thresholds: (partitionCount: Int, prefetchByteCount: Int) { (16, 0) }
     #else
     /// The memtable sizes at which the hash index and prefetching start. A tree with fewer partitions stays in the CPU
     /// caches. Prefetching pays off only once cache misses cost more than it does: it saves nothing at 2.4 MiB, and a
     /// seventh at 6 MiB.
-    static var thresholds: (partitionCount: Int, expectingByteCount: Int) { (1_024, 4 << 20) }
+    static var thresholds: (partitionCount: Int, prefetchByteCount: Int) { (1_024, 4 << 20) }
     #endif
     private static var bucketSize: Int { 4 }
     private static var pageSize: Int { 256 * bucketSize }

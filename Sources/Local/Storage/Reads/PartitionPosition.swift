@@ -83,8 +83,8 @@ public enum PartitionRange: Sendable, Hashable {
 
     public func contains(_ token: Token, _ key: UnsafeRawBufferPointer) -> Bool {
         switch self {
-        case .one(let wanted, let wantedKey):
-            wanted == token && wantedKey.withUnsafeBytes { ByteOrder.compare($0, key) } == 0
+        case .one(let targetToken, let targetKey):
+            targetToken == token && targetKey.withUnsafeBytes { ByteOrder.compare($0, key) } == 0
         case .range(let start, let end): start.isBefore(token, key) && !end.isBefore(token, key)
         }
     }

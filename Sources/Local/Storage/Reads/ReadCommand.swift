@@ -91,7 +91,7 @@ public struct ReadCommand: Sendable, Hashable {
 
     private func isFirst(_ token: Token, _ key: UnsafeRawBufferPointer) -> Bool {
         let start: PartitionPosition = partitions.start
-        guard start.token == token, !start.isAfter, let wanted = start.key else { return false }
-        return wanted.withUnsafeBytes { ByteOrder.compare($0, key) } == 0
+        guard start.token == token, !start.isAfter, let startKey = start.key else { return false }
+        return startKey.withUnsafeBytes { ByteOrder.compare($0, key) } == 0
     }
 }

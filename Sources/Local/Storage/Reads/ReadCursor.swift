@@ -351,7 +351,7 @@ public final class ReadCursor {
         guard let dead, isRowCurrent else { return nil }
         if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { deadPartition = dead.partition(token, key) }
         reportedDeadCount &+= 1
-        if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { meter?.suspectDead(token, key, clustering) }
+        if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { meter?.reportDeadRows(token, key, clustering) }
         guard
             let skippedRows = deadPartition?.skippableRows(
                 from: clustering, isReversed: isReversed, now: now, comparison: comparison)

@@ -17,7 +17,7 @@ struct BlockIndexCursor {
     /// A position in the index block of one level.
     private struct Step {
         var block: Block
-        var place: BlockRowPosition
+        var position: BlockRowPosition
     }
 
     let tree: BlockTree
@@ -33,10 +33,10 @@ struct BlockIndexCursor {
     private var isComplete: Bool { path.count == Int(tree.height) }
 
     /// The token ordinal of the data block's first partition. Nil before the first move.
-    var ordinal: UInt64? { path.last.map { $0.block.ordinal($0.place.segment) } }
+    var ordinal: UInt64? { path.last.map { $0.block.ordinal($0.position.segment) } }
 
     /// The current data block. Nil before the first move.
-    var location: BlockLocation? { isComplete ? path.last.map { BlockLocation($0.place.body) } : nil }
+    var location: BlockLocation? { isComplete ? path.last.map { BlockLocation($0.position.body) } : nil }
 
     /// Skips the index block that a move could not read, so that the next move continues after it.
     ///
@@ -56,11 +56,11 @@ struct BlockIndexCursor {
     }
 
     mutating func next(_ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
-        try move(&fetcher, { $0.block.position(after: $0.place) }, { $0.firstPosition })
+        try move(&fetcher, { $0.block.position(after: $0.position) }, { $0.firstPosition })
     }
 
     mutating func previous(_ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
-        try move(&fetcher, { $0.block.position(before: $0.place) }, { $0.lastPosition })
+        try move(&fetcher, { $0.block.position(before: $0.position) }, { $0.lastPosition })
     }
 
     /// Moves sideways at the lowest possible level, then descends along one edge.
@@ -71,11 +71,11 @@ struct BlockIndexCursor {
         while level >= 0 {
             if let position = neighbour(path[level]) {
                 if level == Int(tree.height) - 1 {
-                    path[level].place = position
+                    path[level].position = position
                     return .moved(BlockLocation(position.body))
                 }
                 return try descend(
-                    Array(path[..<level]) + [Step(block: path[level].block, place: position)], &fetcher, side)
+                    Array(path[..<level]) + [Step(block: path[level].block, position: position)], &fetcher, side)
             }
             level -= 1
         }
@@ -92,15 +92,15 @@ struct BlockIndexCursor {
             var block: Block = tree.root
             if let last = steps.last {
                 interruptedPath = steps
-                let location = BlockLocation(last.place.body)
+                let location = BlockLocation(last.position.body)
                 guard let next = try fetcher.indexBlock(location, depth: steps.count - 1) else { return .blocked }
                 block = next
             }
             guard let position = choose(block) else { return .end }
-            steps.append(Step(block: block, place: position))
+            steps.append(Step(block: block, position: position))
         }
         interruptedPath = nil
         path = steps
-        return .moved(steps.last.map { BlockLocation($0.place.body) } ?? BlockLocation(offset: -1, storedByteCount: 0))
+        return .moved(steps.last.map { BlockLocation($0.position.body) } ?? BlockLocation(offset: -1, storedByteCount: 0))
     }
 }

@@ -31,12 +31,12 @@ struct BlockScanner {
 
     /// - Parameters:
     ///   - offset: the start of a block.
-    ///   - form: the file's format, which determines the footer size, or nil if unknown.
-    init(_ file: any DiskFile, from offset: Int = 0, form: SSTableFormat? = nil) {
+    ///   - format: the file's format, which determines the footer size, or nil if unknown.
+    init(_ file: any DiskFile, from offset: Int = 0, format: SSTableFormat? = nil) {
         self.file = file
-        self.end = max(0, file.byteCount - SSTableFooter.byteCount(form ?? .first))
+        self.end = max(0, file.byteCount - SSTableFooter.byteCount(format ?? .first))
         self.possibleFooterByteCount =
-            form == nil ? SSTableFooter.largestByteCount - SSTableFooter.byteCount(.first) : 0
+            format == nil ? SSTableFooter.largestByteCount - SSTableFooter.byteCount(.first) : 0
         self.offset = offset
         self.window = BlockSearch([], at: 0)
     }
@@ -46,23 +46,23 @@ struct BlockScanner {
         guard offset < end - possibleFooterByteCount else { return nil }
         let start: Int = offset
         if let known = block(at: start) { return .block(known) }
-        var wanted: Int = min(BlockScanner.initialWindowByteCount, end - start)
+        var windowByteCount: Int = min(BlockScanner.initialWindowByteCount, end - start)
         while true {
-            window = BlockSearch(try await read(wanted, at: start), at: start)
+            window = BlockSearch(try await read(windowByteCount, at: start), at: start)
             if let found = block(at: start) { return .block(found) }
             if let found = await firstBlock() {
                 offset = window.offset + found
                 break
             }
-            if start + wanted >= end {
+            if start + windowByteCount >= end {
                 offset = end
                 break
             }
-            if wanted >= BlockScanner.largestByteCount {
-                offset = start + wanted / 2
+            if windowByteCount >= BlockScanner.largestByteCount {
+                offset = start + windowByteCount / 2
                 break
             }
-            wanted = min(wanted * 4, end - start)
+            windowByteCount = min(windowByteCount * 4, end - start)
         }
         return .corrupt(BlockLocation(offset: start, storedByteCount: offset - start))
     }
@@ -71,8 +71,8 @@ struct BlockScanner {
     mutating func next(ofSize count: Int) async throws(StorageError) -> Part {
         let location: BlockLocation = BlockLocation(offset: offset, storedByteCount: count)
         if offset < window.offset || offset + count > window.offset + window.bytes.count {
-            let wanted: Int = min(max(count, BlockScanner.initialWindowByteCount), end - offset)
-            window = BlockSearch(try await read(wanted, at: offset), at: offset)
+            let windowByteCount: Int = min(max(count, BlockScanner.initialWindowByteCount), end - offset)
+            window = BlockSearch(try await read(windowByteCount, at: offset), at: offset)
         }
         let stored: ArraySlice<UInt8> = window.bytes.dropFirst(offset - window.offset).prefix(count)
         offset += count

@@ -30,14 +30,14 @@ struct BlockSearch {
 
         /// Returns nil if the bytes cannot be a trailer.
         @inline(__always)
-        init?(_ place: UnsafeRawPointer) {
-            guard let known = BlockKind(rawValue: place.load(as: UInt8.self) & ~BlockEnvelope.packedMark) else {
+        init?(_ address: UnsafeRawPointer) {
+            guard let known = BlockKind(rawValue: address.load(as: UInt8.self) & ~BlockEnvelope.packedMark) else {
                 return nil
             }
             kind = known
-            rawByteCount = Int(UInt32(bigEndian: place.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
+            rawByteCount = Int(UInt32(bigEndian: address.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
             guard rawByteCount <= BlockEnvelope.rawByteCountLimit else { return nil }
-            checksum = UInt32(bigEndian: place.loadUnaligned(fromByteOffset: 5, as: UInt32.self))
+            checksum = UInt32(bigEndian: address.loadUnaligned(fromByteOffset: 5, as: UInt32.self))
         }
 
         /// Whether the trailer is consistent with this payload size.
@@ -105,8 +105,8 @@ struct BlockSearch {
         }
         while starts.count <= trailer { starts.append(~offsetChecksum(starts.count)) }
         // Compression never makes a block larger.
-        let least: Int = max(first, trailer - found.rawByteCount)
-        steps += trailer - least
+        let earliestStart: Int = max(first, trailer - found.rawByteCount)
+        steps += trailer - earliestStart
         return bytes.withUnsafeBytes { bytes in
             starts.withUnsafeBufferPointer { starts in
                 ReversedChecksum.table.withUnsafeBufferPointer { table in
@@ -116,7 +116,7 @@ struct BlockSearch {
                         start &-= 1
                         state = ReversedChecksum.step(state, back: bytes[start], table)
                     }
-                    while start > least {
+                    while start > earliestStart {
                         start &-= 1
                         state = ReversedChecksum.step(state, back: bytes[start], table)
                         if state == starts[start], found.fits(trailer - start),
@@ -133,8 +133,8 @@ struct BlockSearch {
 
     /// The checksum of the file offset of `index`, which seeds the checksum of a block that starts there.
     private func offsetChecksum(_ index: Int) -> UInt32 {
-        var place: UInt64 = UInt64(truncatingIfNeeded: offset + index).bigEndian
-        return withUnsafeBytes(of: &place) { Checksum.crc32c($0) }
+        var fileOffset: UInt64 = UInt64(truncatingIfNeeded: offset + index).bigEndian
+        return withUnsafeBytes(of: &fileOffset) { Checksum.crc32c($0) }
     }
 }
 

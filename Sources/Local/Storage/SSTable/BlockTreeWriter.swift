@@ -24,8 +24,8 @@ final class BlockOutput {
     var offset: Int { pendingOffset + pending.count }
 
     func appendData(_ raw: UnsafeRawBufferPointer, isPacked: Bool) -> BlockLocation {
-        if training?.isFinished == false, let made = training?.add(raw), dataCompressor.begin(with: made) {
-            dictionary = made
+        if training?.isFinished == false, let trained = training?.add(raw), dataCompressor.begin(with: trained) {
+            dictionary = trained
         }
         return BlockEnvelope.append(raw, at: offset, isPacked: isPacked, compressor: dataCompressor, to: &pending)
     }
@@ -46,11 +46,11 @@ final class BlockOutput {
     }
 
     /// Removes and returns the pending bytes, with their file offset.
-    func takePending() -> (bytes: [UInt8], offset: Int) {
-        let taken: (bytes: [UInt8], offset: Int) = (pending.array(), pendingOffset)
+    func removePending() -> (bytes: [UInt8], offset: Int) {
+        let removed: (bytes: [UInt8], offset: Int) = (pending.array(), pendingOffset)
         pendingOffset += pending.count
         pending.removeAll(keepingAtMost: 1 << 20)
-        return taken
+        return removed
     }
 }
 
@@ -86,12 +86,12 @@ final class BlockTreeWriter {
     private(set) var blockCount = 0
 
     /// - Parameter hasRows: whether the bodies are rows rather than range tombstones.
-    init(output: BlockOutput, form: SSTableFormat, blockByteCount: Int, hasRows: Bool) {
+    init(output: BlockOutput, format: SSTableFormat, blockByteCount: Int, hasRows: Bool) {
         self.output = output
-        self.format = form
+        self.format = format
         self.blockByteCount = blockByteCount
-        self.indexByteCount = form == .first ? blockByteCount : min(blockByteCount, BlockTreeWriter.indexByteCountLimit)
-        self.data = form == .first ? BlockBuilder() : PackedBlockBuilder(hasRows: hasRows)
+        self.indexByteCount = format == .first ? blockByteCount : min(blockByteCount, BlockTreeWriter.indexByteCountLimit)
+        self.data = format == .first ? BlockBuilder() : PackedBlockBuilder(hasRows: hasRows)
     }
 
     var isEmpty: Bool { lastOrdinal == nil }

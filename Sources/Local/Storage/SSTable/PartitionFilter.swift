@@ -111,13 +111,13 @@ struct FilterSize {
     /// Lines fill unevenly. With `b` bits per key, the keys per line are Poisson-distributed around 512 / b, and fuller
     /// lines give more false positives. The expectation is taken over that distribution.
     init(chance: Double) {
-        let wanted: Double = max(chance, 0.000_01)
+        let targetChance: Double = max(chance, 0.000_01)
         // A Bloom filter needs at least log2(1 / chance) / ln 2 bits per key.
-        var bits: Double = max(2, (Double(-wanted.exponent - 1) * 1.44).rounded(.down))
+        var bits: Double = max(2, (Double(-targetChance.exponent - 1) * 1.44).rounded(.down))
         while bits < 64 {
             let best: Int = max(1, min(24, Int(bits * 0.69)))
             for probes in max(1, best - 1)...best
-            where FilterSize.expectedChance(bits: bits, probes: probes) <= wanted {
+            where FilterSize.expectedChance(bits: bits, probes: probes) <= targetChance {
                 self.bitsPerKey = bits
                 self.probeCount = probes
                 return

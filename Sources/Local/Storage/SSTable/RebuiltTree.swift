@@ -24,7 +24,7 @@ struct RebuiltTree: ~Copyable {
     mutating func add(_ block: FoundBlock) {
         // An out-of-order block does not belong to this tree. Omitting it is better than misdirecting searches.
         if let previous, !RebuiltTree.precedes(previous.last, block.last) { return }
-        let hole: BlockLocation? = takeHole(before: block.location.offset)
+        let hole: BlockLocation? = consumeHoles(before: block.location.offset)
         let isTorn: Bool = (previous?.continuesAfter ?? false) != block.continuesBefore
         if isTorn || (hole != nil && (isEveryHoleLoss || block.continuesBefore)) {
             // A trailer-sized location at this offset is not a valid block, so reading it fails.
@@ -42,7 +42,7 @@ struct RebuiltTree: ~Copyable {
     /// Returns the tree, which has one index level, or nil if it has no blocks.
     mutating func finish() -> BlockTree? {
         guard let previous else { return nil }
-        let hole: BlockLocation? = takeHole(before: .max)
+        let hole: BlockLocation? = consumeHoles(before: .max)
         if previous.continuesAfter || (hole != nil && isEveryHoleLoss) {
             addLoss(at: hole ?? previous.location.end, before: nil)
         }
@@ -59,7 +59,7 @@ struct RebuiltTree: ~Copyable {
     }
 
     /// Consumes the holes between the previous block and `offset`, and returns the first.
-    private mutating func takeHole(before offset: Int) -> BlockLocation? {
+    private mutating func consumeHoles(before offset: Int) -> BlockLocation? {
         var found: BlockLocation?
         while nextHole < holes.count, holes[nextHole].offset < offset {
             found = found ?? holes[nextHole]
@@ -72,23 +72,23 @@ struct RebuiltTree: ~Copyable {
     private mutating func addLoss(at hole: BlockLocation, before next: FoundBlock?) {
         // The start of the hole is enough to make a read fail.
         let location = BlockLocation(offset: hole.offset, storedByteCount: min(hole.storedByteCount, 4_096))
-        let isTornBehind: Bool = previous?.continuesAfter ?? false
-        if isTornBehind, let ordinal = previous?.last.ordinal { markLost(ordinal...ordinal) }
+        let previousContinues: Bool = previous?.continuesAfter ?? false
+        if previousContinues, let ordinal = previous?.last.ordinal { markLost(ordinal...ordinal) }
         if let next, next.continuesBefore { markLost(next.first.ordinal...next.first.ordinal) }
         var first = Separator()
         if let previous {
             first = previous.last
-            if isTornBehind { first.clustering.append(0) } else { first = Separator(ordinal: first.ordinal &+ 1) }
+            if previousContinues { first.clustering.append(0) } else { first = Separator(ordinal: first.ordinal &+ 1) }
             if first.ordinal < previous.last.ordinal { return }
         }
         guard let next else {
             if isEveryHoleLoss { markLost(first.ordinal...UInt64.max) }
             return index.add(first, location)
         }
-        let isApart: Bool = next.first.ordinal > first.ordinal
-        if isEveryHoleLoss, isApart { markLost(first.ordinal...(next.first.ordinal - 1)) }
+        let hasTokenGap: Bool = next.first.ordinal > first.ordinal
+        if isEveryHoleLoss, hasTokenGap { markLost(first.ordinal...(next.first.ordinal - 1)) }
         // Nothing can be missing between partitions with adjacent tokens.
-        guard isApart || isTornBehind || next.continuesBefore else { return }
+        guard hasTokenGap || previousContinues || next.continuesBefore else { return }
         if RebuiltTree.precedes(first, next.first) {
             index.add(first, location)
         } else if next.continuesBefore {

@@ -11,7 +11,7 @@ extension SSTable {
     ///
     /// - Parameters:
     ///   - clip: the tokens to expose.
-    ///   - table: the owning table. If given, a corrupt Bloom filter or corrupt statistics are tolerated (`flaw`).
+    ///   - table: the owning table. If given, a corrupt Bloom filter or corrupt statistics are tolerated (`toleratedCorruption`).
     /// - Throws: `.damaged` if any of those parts is corrupt.
     package static func open(
         path: String, disk: any Disk, clip: ClosedRange<Token> = Token.minimum...Token.maximum, of table: UUID? = nil
@@ -37,13 +37,13 @@ extension SSTable {
             path: path, file: file, tailByteCount: tailByteCount)
         let footer: SSTableFooter = parts.footer
         // Without statistics or a Bloom filter, assume that the SSTable may contain anything.
-        var flaw: StorageError?
+        var toleratedCorruption: StorageError?
         var statistics: SSTableStatistics
         do throws(StorageError) {
             statistics = try await parts.readStatistics()
         } catch {
             guard case .damaged = error, let table else { throw error }
-            flaw = error
+            toleratedCorruption = error
             statistics = SSTableStatistics(unknownOf: table, byteCount: file.byteCount)
         }
         var filter: StoredFilter = .none
@@ -51,7 +51,7 @@ extension SSTable {
             filter = try await parts.readFilter()
         } catch {
             guard case .damaged = error, table != nil else { throw error }
-            flaw = error
+            toleratedCorruption = error
         }
         let rows = BlockTree(root: try await parts.readBlock(footer.dataRoot), height: footer.dataHeight)
         var deletions: BlockTree?
@@ -59,8 +59,8 @@ extension SSTable {
             deletions = BlockTree(root: try await parts.readBlock(root), height: footer.deletionsHeight)
         }
         return SSTable(
-            path: path, file: file, form: footer.format, clip: clip, statistics: statistics, rows: rows,
-            deletions: deletions, filter: filter, dictionary: try await parts.readDictionary(), flaw: flaw)
+            path: path, file: file, format: footer.format, clip: clip, statistics: statistics, rows: rows,
+            deletions: deletions, filter: filter, dictionary: try await parts.readDictionary(), toleratedCorruption: toleratedCorruption)
     }
 }
 

@@ -39,19 +39,19 @@ extension SSTable {
     private static func salvage(
         _ path: String, _ file: any DiskFile, _ clip: ClosedRange<Token>, _ owner: UUID
     ) async throws(StorageError) -> SalvagedTable? {
-        var finds: SalvageScan = try await find(in: file, of: owner, dictionary: nil)
+        var scan: SalvageScan = try await find(in: file, of: owner, dictionary: nil)
         // The dictionary follows all blocks that were compressed with it, so those need a second pass.
-        if finds.hasUnreadBlocks, let dictionary = finds.dictionary {
-            finds = try await find(in: file, of: owner, dictionary: dictionary)
+        if scan.hasUnreadBlocks, let dictionary = scan.dictionary {
+            scan = try await find(in: file, of: owner, dictionary: dictionary)
         }
-        guard let trees = finds.makeTrees() else { return nil }
+        guard let trees = scan.makeTrees() else { return nil }
         let statistics: SSTableStatistics =
-            finds.statistics ?? SSTableStatistics(unknownOf: owner, byteCount: file.byteCount)
+            scan.statistics ?? SSTableStatistics(unknownOf: owner, byteCount: file.byteCount)
         let table = SSTable(
             path: path, file: file,
-            form: finds.statistics?.encodingVersion == SSTableStatistics.packedVersion ? .packed : .first,
+            format: scan.statistics?.encodingVersion == SSTableStatistics.packedVersion ? .packed : .first,
             clip: clip, statistics: statistics, rows: trees.rows, deletions: trees.deletions, filter: .none,
-            dictionary: finds.dictionary, lostInSalvage: trees.lost)
+            dictionary: scan.dictionary, lostInSalvage: trees.lost)
         return SalvagedTable(table: table, lost: trees.lost.clamped(to: clip))
     }
 
@@ -60,25 +60,25 @@ extension SSTable {
         in file: any DiskFile, of owner: UUID, dictionary: BlockDictionary?
     ) async throws(StorageError) -> SalvageScan {
         let decompressor = BlockDecompressor()
-        var chain = BlockScanner(file)
-        var finds = SalvageScan(owner: owner, dictionary: dictionary)
-        while let part = try await chain.next() {
+        var scanner = BlockScanner(file)
+        var scan = SalvageScan(owner: owner, dictionary: dictionary)
+        while let part = try await scanner.next() {
             switch part {
-            case .corrupt(let hole): finds.addHole(hole)
+            case .corrupt(let hole): scan.addHole(hole)
             case .block(let location):
                 do throws(BlockCorruption) {
-                    try chain.withStored(location) { (stored) throws(BlockCorruption) in
-                        try finds.add(stored, at: location, decompressor)
+                    try scanner.withStored(location) { (stored) throws(BlockCorruption) in
+                        try scan.add(stored, at: location, decompressor)
                     }
                 } catch {
-                    finds.addUnread(location)
+                    scan.addUnread(location)
                 }
             }
             await Task.yield()
         }
         // Unless the metadata was found, the presumed footer may be the start of a block in a truncated file.
-        finds.addHole(BlockLocation(offset: chain.offset, storedByteCount: file.byteCount - chain.offset))
-        return finds
+        scan.addHole(BlockLocation(offset: scanner.offset, storedByteCount: file.byteCount - scanner.offset))
+        return scan
     }
 }
 
@@ -125,7 +125,7 @@ struct SalvageScan {
     private(set) var hasUnreadBlocks = false
     private var blocks: [FoundBlock] = []
     /// The blocks that may hold either rows or tombstones: their index in `blocks` and their partitions' ordinals.
-    private var undecided: [(place: Int, ordinals: [UInt64])] = []
+    private var undecided: [(index: Int, ordinals: [UInt64])] = []
     private var holes: [BlockLocation] = []
     /// Whether the scan has reached the metadata after the data blocks.
     private var isInTail = false

@@ -19,7 +19,7 @@ extension SSTable {
         var isFirst = true
         var lost: [ClosedRange<Token>] = []
         // The first ordinal of the current corrupt range.
-        var damageStart: UInt64?
+        var corruptionStart: UInt64?
         while true {
             do throws(StorageError) {
                 let movement: BlockIndexCursor.Movement =
@@ -29,26 +29,26 @@ extension SSTable {
                     try await fetcher.load()
                     continue
                 case .end:
-                    if let damageStart { lost.append(SSTable.tokens(damageStart, .max)) }
+                    if let corruptionStart { lost.append(SSTable.tokens(corruptionStart, .max)) }
                     return TokenRanges(lost)
                 case .moved: isFirst = false
                 }
             } catch {
                 guard case .damaged = error else { throw error }
                 let first: UInt64 = walk.skipUnreadableBlock()
-                damageStart = damageStart ?? first
+                corruptionStart = corruptionStart ?? first
                 isFirst = false
                 continue
             }
             let block: Block? = try await block(at: walk, &fetcher)
-            if let block, let begun = damageStart {
+            if let block, let firstLost = corruptionStart {
                 // A partition that continues from a corrupt block is lost entirely.
                 let next: UInt64 = block.ordinal(0)
                 let isPartial: Bool = block.segment(0).flags.contains(.continuesBefore)
-                lost.append(SSTable.tokens(begun, isPartial || next == begun ? next : next - 1))
-                damageStart = nil
+                lost.append(SSTable.tokens(firstLost, isPartial || next == firstLost ? next : next - 1))
+                corruptionStart = nil
             } else if block == nil {
-                damageStart = damageStart ?? walk.ordinal ?? 0
+                corruptionStart = corruptionStart ?? walk.ordinal ?? 0
             }
             await Task.yield()
         }

@@ -39,13 +39,13 @@ public final class SSTable: Sendable {
     private static let nextID = Atomic<UInt64>(1)
 
     init(
-        path: String, file: any DiskFile, form: SSTableFormat, clip: ClosedRange<Token>, statistics: SSTableStatistics,
+        path: String, file: any DiskFile, format: SSTableFormat, clip: ClosedRange<Token>, statistics: SSTableStatistics,
         rows: BlockTree, deletions: BlockTree?, filter: StoredFilter, dictionary: BlockDictionary?,
-        flaw: StorageError? = nil, lostInSalvage: TokenRanges = .none
+        toleratedCorruption: StorageError? = nil, lostInSalvage: TokenRanges = .none
     ) {
-        self.format = form
+        self.format = format
         self.dictionary = dictionary
-        self.toleratedCorruption = flaw
+        self.toleratedCorruption = toleratedCorruption
         self.lostInSalvage = lostInSalvage
         self.id = SSTable.nextID.wrappingAdd(1, ordering: .relaxed).oldValue
         self.path = path
@@ -72,8 +72,8 @@ public final class SSTable: Sendable {
     package var generation: UInt64 { statistics.generation }
 
     /// Whether rewriting the SSTable would upgrade its format.
-    func isOlder(than form: SSTableFormat) -> Bool {
-        self.format < form || self.format == .first && statistics.encodingVersion != SSTableStatistics.currentVersion
+    func isOlder(than format: SSTableFormat) -> Bool {
+        self.format < format || self.format == .first && statistics.encodingVersion != SSTableStatistics.currentVersion
     }
 
     /// The token range of the visible partitions, or nil if there are none.
@@ -156,8 +156,8 @@ public final class SSTable: Sendable {
     }
 
     /// Registers an observer for the first corruption that a read finds. It may be called on any thread.
-    func observeCorruption(_ hear: @escaping @Sendable (StorageError) -> Void) {
-        corruptionObserver.set(hear)
+    func observeCorruption(_ observer: @escaping @Sendable (StorageError) -> Void) {
+        corruptionObserver.set(observer)
     }
 
     /// Marks the SSTable as no longer live. When the last reference is released, `whenUnused` is called on that thread
@@ -174,8 +174,8 @@ public final class SSTable: Sendable {
     /// Returns the error for corruption that a read found, and notifies the observer.
     func reportCorruption(_ corruption: BlockCorruption) -> StorageError {
         let error: StorageError = .damaged(file: path, offset: corruption.offset, reason: corruption.reason)
-        let hear: (@Sendable (StorageError) -> Void)? = corruptionObserver.take()
-        hear?(error)
+        let observer: (@Sendable (StorageError) -> Void)? = corruptionObserver.take()
+        observer?(error)
         return error
     }
 

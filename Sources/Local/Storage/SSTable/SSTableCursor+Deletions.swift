@@ -14,13 +14,13 @@ extension SSTableCursor {
     func fetchDeletions() throws(StorageError) -> Bool {
         guard let tree = table.deletions else { throw lostDeletions() }
         while true {
-            var walk: BlockIndexCursor = deletionsWalk ?? BlockIndexCursor(tree)
+            var walk: BlockIndexCursor = deletionsIndexCursor ?? BlockIndexCursor(tree)
             let movement: BlockIndexCursor.Movement
             switch deletionsStage {
             case .done: return true
             case .fetch(let isFirst):
                 guard let block = try fetcher.block(deletionsLocation) else { return false }
-                try gather(block, isFirst: isFirst)
+                try collectRangeDeletions(block, isFirst: isFirst)
                 continue
             case .seek:
                 let start: [UInt8] = slices.first?.start ?? []
@@ -39,13 +39,13 @@ extension SSTableCursor {
                     deletionsStage = .fetch(isFirst: false)
                 }
                 deletionsLocation = location
-                deletionsWalk = walk
+                deletionsIndexCursor = walk
             }
         }
     }
 
     /// Collects the range tombstones of one block.
-    private func gather(_ block: Block, isFirst: Bool) throws(StorageError) {
+    private func collectRangeDeletions(_ block: Block, isFirst: Bool) throws(StorageError) {
         guard let index = block.find(ordinal, key) else { throw lostDeletions() }
         let segment: BlockSegment = block.segment(index)
         partitionDeletion = segment.deletion

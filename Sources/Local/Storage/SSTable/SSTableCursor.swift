@@ -75,7 +75,7 @@ package final class SSTableCursor: SourceCursor {
 
     // Tombstone collection state.
     var deletionsStage: DeletionsStage = .seek
-    var deletionsWalk: BlockIndexCursor?
+    var deletionsIndexCursor: BlockIndexCursor?
     var deletionsLocation = BlockLocation(offset: 0, storedByteCount: 0)
 
     init(_ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil) {

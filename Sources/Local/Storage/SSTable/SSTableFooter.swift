@@ -26,8 +26,8 @@ struct SSTableFooter: Equatable {
 
     var byteCount: Int { SSTableFooter.byteCount(format) }
 
-    static func byteCount(_ form: SSTableFormat) -> Int {
-        form == .first ? largestByteCount - locationByteCount : largestByteCount
+    static func byteCount(_ format: SSTableFormat) -> Int {
+        format == .first ? largestByteCount - locationByteCount : largestByteCount
     }
 
     func write(to writer: inout ByteWriter, at offset: Int) {
@@ -66,10 +66,10 @@ struct SSTableFooter: Equatable {
         guard magic == SSTableFooter.magic else { throw corruption("the file does not end like an SSTable") }
         // A newer format's checksum is at the same position, but cannot be verified because the footer's start is
         // unknown.
-        guard let form = SSTableFormat(rawValue: number) else {
+        guard let format = SSTableFormat(rawValue: number) else {
             throw corruption("its version is \(number), and this release reads up to \(SSTableFormat.newest.rawValue)")
         }
-        let byteCount: Int = SSTableFooter.byteCount(form)
+        let byteCount: Int = SSTableFooter.byteCount(format)
         guard tail.count >= byteCount else { throw corruption("the file is too short for a footer") }
         let bytes: [UInt8] = tail.suffix(byteCount)
         let sum: UInt32 = bytes.withUnsafeBytes { all in
@@ -78,11 +78,11 @@ struct SSTableFooter: Equatable {
         guard last[4..<8].reduce(0, { $0 << 8 | UInt32($1) }) == sum else {
             throw corruption("the checksum of the footer does not match")
         }
-        let heights: ClosedRange<UInt8> = 1...(form == .first ? 2 : BlockIndexCursor.heightLimit)
+        let heights: ClosedRange<UInt8> = 1...(format == .first ? 2 : BlockIndexCursor.heightLimit)
         do throws(DecodingError) {
             var reader = ByteReader(bytes.span.bytes)
-            self.format = form
-            self.dictionary = form == .first ? nil : try SSTableFooter.readLocation(&reader)
+            self.format = format
+            self.dictionary = format == .first ? nil : try SSTableFooter.readLocation(&reader)
             let dataRoot: BlockLocation? = try SSTableFooter.readLocation(&reader)
             self.deletionsRoot = try SSTableFooter.readLocation(&reader)
             self.filter = try SSTableFooter.readLocation(&reader)
@@ -110,10 +110,10 @@ struct SSTableFooter: Equatable {
     }
 
     init(
-        form: SSTableFormat, dictionary: BlockLocation?, dataRoot: BlockLocation, deletionsRoot: BlockLocation?,
+        format: SSTableFormat, dictionary: BlockLocation?, dataRoot: BlockLocation, deletionsRoot: BlockLocation?,
         filter: BlockLocation?, statistics: BlockLocation, dataHeight: UInt8, deletionsHeight: UInt8
     ) {
-        self.format = form
+        self.format = format
         self.dictionary = dictionary
         self.dataRoot = dataRoot
         self.deletionsRoot = deletionsRoot

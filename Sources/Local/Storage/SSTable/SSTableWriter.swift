@@ -115,9 +115,9 @@ package final class SSTableWriter {
         let output = BlockOutput(options.compression, minimumRatio: options.minimumRatio, training: training)
         self.output = output
         self.rows = BlockTreeWriter(
-            output: output, form: options.format, blockByteCount: options.blockByteCount, hasRows: true)
+            output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: true)
         self.deletions = BlockTreeWriter(
-            output: output, form: options.format, blockByteCount: options.blockByteCount, hasRows: false)
+            output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: false)
         let isFirst: Bool = options.format == .first
         self.filter = isFirst ? nil : FilterWriter(falsePositiveChance: options.filterChance)
         self.unpartitionedFilter =
@@ -262,7 +262,7 @@ package final class SSTableWriter {
     /// Writes the buffered bytes to disk.
     package func drain() async throws(StorageError) {
         guard !output.pending.isEmpty else { return }
-        let (bytes, offset) = output.takePending()
+        let (bytes, offset) = output.removePending()
         do throws(DiskError) {
             try await file.write(bytes, at: offset)
         } catch {
@@ -320,7 +320,7 @@ package final class SSTableWriter {
         if format == .first { statistics.write(to: &section) } else { statistics.writePacked(to: &section) }
         let statisticsLocation: BlockLocation = section.withUnsafeBytes { output.appendPlain($0) }
         let footer = SSTableFooter(
-            form: format, dictionary: dictionary, dataRoot: dataTree.root, deletionsRoot: deletionsTree?.root,
+            format: format, dictionary: dictionary, dataRoot: dataTree.root, deletionsRoot: deletionsTree?.root,
             filter: filterLocation, statistics: statisticsLocation, dataHeight: dataTree.height,
             deletionsHeight: deletionsTree?.height ?? 0)
         footer.write(to: &output.pending, at: output.offset)

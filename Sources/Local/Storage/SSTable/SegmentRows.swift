@@ -65,26 +65,26 @@ struct SegmentRows: ~Copyable {
         guard let rowCount = segment?.rowCount, var pointer = nextPointer, let last = batch.rows.last?.clustering,
             var key = last.baseAddress, last.count <= Key.scalarCount
         else { return }
-        let room: UnsafeMutableRawBufferPointer = batch.freeKeySpace
-        guard let start = room.baseAddress else { return }
+        let keySpace: UnsafeMutableRawBufferPointer = batch.freeKeySpace
+        guard let start = keySpace.baseAddress else { return }
         let (first, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (unsafe batch.storage + batch.count, batch.now)
-        let maximumRowCount: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, room.count / Key.scalarCount)
-        var (count, place): (Int, UnsafeMutableRawPointer) = (0, start)
+        let maximumRowCount: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, keySpace.count / Key.scalarCount)
+        var (count, destination): (Int, UnsafeMutableRawPointer) = (0, start)
         while count < maximumRowCount {
             let row = BlockRow(at: pointer)
             let byteCount: Int = row.shared &+ row.suffix.count
             guard byteCount <= Key.scalarCount, RowBatch.admits(row.body, at: now) else { break }
-            unsafe place.storeBytes(of: key.loadUnaligned(as: Key.self), as: Key.self)
+            unsafe destination.storeBytes(of: key.loadUnaligned(as: Key.self), as: Key.self)
             if row.suffix.count == 1 {
-                unsafe place.storeBytes(of: row.suffix[0], toByteOffset: row.shared, as: UInt8.self)
+                unsafe destination.storeBytes(of: row.suffix[0], toByteOffset: row.shared, as: UInt8.self)
             } else {
-                unsafe (place + row.shared).copyMemory(
+                unsafe (destination + row.shared).copyMemory(
                     from: row.suffix.baseAddress.unsafelyUnwrapped, byteCount: row.suffix.count)
             }
             unsafe first[count] = RowBatch.Row(
-                clustering: UnsafeRawBufferPointer(start: place, count: byteCount), body: row.body)
-            (key, pointer, count) = (UnsafeRawPointer(place), row.next, count &+ 1)
-            unsafe place += Key.scalarCount
+                clustering: UnsafeRawBufferPointer(start: destination, count: byteCount), body: row.body)
+            (key, pointer, count) = (UnsafeRawPointer(destination), row.next, count &+ 1)
+            unsafe destination += Key.scalarCount
         }
         batch.count &+= count
         batch.keyByteCount &+= count &* Key.scalarCount
@@ -131,7 +131,7 @@ struct SegmentRows: ~Copyable {
             restart = 0
             return
         }
-        gather(target.withUnsafeBytes { segment.restart(notAfter: $0) })
+        decodeRestartInterval(target.withUnsafeBytes { segment.restart(notAfter: $0) })
         while backwardIndex > 0 {
             select(backwardIndex &- 1)
             let current: UnsafeRawBufferPointer = clustering
@@ -148,14 +148,14 @@ struct SegmentRows: ~Copyable {
             restart = 0
             return
         }
-        gather(BlockSegment.restartCount(segment.rowCount) &- 1)
+        decodeRestartInterval(BlockSegment.restartCount(segment.rowCount) &- 1)
     }
 
     /// Moves to the previous row. Returns false at the start.
     mutating func previous() -> Bool {
         if backwardIndex == 0 {
             guard restart > 0 else { return false }
-            gather(restart &- 1)
+            decodeRestartInterval(restart &- 1)
         }
         guard backwardIndex > 0 else { return false }
         backwardIndex &-= 1
@@ -170,7 +170,7 @@ struct SegmentRows: ~Copyable {
     }
 
     /// Decodes the rows of one restart interval and positions the iterator after them.
-    private mutating func gather(_ restart: Int) {
+    private mutating func decodeRestartInterval(_ restart: Int) {
         self.restart = restart
         bytes.removeAll(keepingAtMost: 64 * 1_024)
         ends.removeAll(keepingCapacity: true)

@@ -148,11 +148,11 @@ final class FileSegment: TextSegment {
     }
 
     func rowKey(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
-        try await entry(of: document).place
+        try await entry(of: document).rowKey
     }
 
     func decodedRowKey(of document: Int) async throws(StorageError) -> IndexedRowKey {
-        let bytes: [UInt8] = try await entry(of: document).place
+        let bytes: [UInt8] = try await entry(of: document).rowKey
         do throws(DecodingError) {
             return try IndexedRowKey(bytes.span.bytes)
         } catch { throw corruption }
@@ -172,7 +172,7 @@ final class FileSegment: TextSegment {
             let ordinal: UInt64 = table.bytes.littleEndian64(at: middle * TextEntries.chunkEntryByteCount)
             var isBefore: Bool = ordinal < bound.ordinal
             if ordinal == bound.ordinal {
-                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.documentsPerChunk).place, rowKey)
+                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.documentsPerChunk).rowKey, rowKey)
             }
             if isBefore { low = middle } else { high = middle - 1 }
         }
@@ -181,28 +181,28 @@ final class FileSegment: TextSegment {
         let chunk: RetainedBytes = try await loadChunk(low)
         defer { withExtendedLifetime(chunk) {} }
         while found.document < min(summary.documentCount, (low + 1) * summary.documentsPerChunk) {
-            let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: found.document, in: chunk.bytes)
-            guard rowKey.withUnsafeBytes({ ByteOrder.compare(entry.place, $0) < 0 }) else { break }
+            let entry: (rowKey: UnsafeRawBufferPointer, length: Int) = try entry(of: found.document, in: chunk.bytes)
+            guard rowKey.withUnsafeBytes({ ByteOrder.compare(entry.rowKey, $0) < 0 }) else { break }
             found = (found.document + 1, found.tokenCount &+ entry.length)
         }
         return found
     }
 
-    private func entry(of document: Int) async throws(StorageError) -> (place: [UInt8], length: Int) {
+    private func entry(of document: Int) async throws(StorageError) -> (rowKey: [UInt8], length: Int) {
         let chunk: RetainedBytes = try await loadChunk(document / summary.documentsPerChunk)
         defer { withExtendedLifetime(chunk) {} }
-        let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: document, in: chunk.bytes)
-        return ([UInt8](entry.place), entry.length)
+        let entry: (rowKey: UnsafeRawBufferPointer, length: Int) = try entry(of: document, in: chunk.bytes)
+        return ([UInt8](entry.rowKey), entry.length)
     }
 
     private func entry(
         of document: Int, in chunk: UnsafeRawBufferPointer
-    ) throws(StorageError) -> (place: UnsafeRawBufferPointer, length: Int) {
+    ) throws(StorageError) -> (rowKey: UnsafeRawBufferPointer, length: Int) {
         let index: Int = document % summary.documentsPerChunk
-        let placesOffset: Int = 8 * min(summary.documentsPerChunk, summary.documentCount - (document - index))
-        guard 8 * index < placesOffset, placesOffset <= chunk.count else { throw corruption }
-        let start: Int = placesOffset + (index == 0 ? 0 : Int(chunk.littleEndian32(at: 8 * index - 4)))
-        let end: Int = placesOffset + Int(chunk.littleEndian32(at: 8 * index + 4))
+        let rowKeysOffset: Int = 8 * min(summary.documentsPerChunk, summary.documentCount - (document - index))
+        guard 8 * index < rowKeysOffset, rowKeysOffset <= chunk.count else { throw corruption }
+        let start: Int = rowKeysOffset + (index == 0 ? 0 : Int(chunk.littleEndian32(at: 8 * index - 4)))
+        let end: Int = rowKeysOffset + Int(chunk.littleEndian32(at: 8 * index + 4))
         guard start <= end, end <= chunk.count else { throw corruption }
         return (UnsafeRawBufferPointer(rebasing: chunk[start..<end]), Int(chunk.littleEndian32(at: 8 * index)))
     }
@@ -217,13 +217,13 @@ final class FileSegment: TextSegment {
         return table
     }
 
-    private func loadChunk(_ wanted: Int) async throws(StorageError) -> RetainedBytes {
-        if let lastChunk, lastChunk.number == wanted { return lastChunk.chunk }
+    private func loadChunk(_ chunkNumber: Int) async throws(StorageError) -> RetainedBytes {
+        if let lastChunk, lastChunk.number == chunkNumber { return lastChunk.chunk }
         guard
             let chunk = try await FileSegment.value(
-                TextEntries.key(number), TextEntries.chunkRow(wanted), of: file, cache)
+                TextEntries.key(number), TextEntries.chunkRow(chunkNumber), of: file, cache)
         else { throw corruption }
-        lastChunk = (wanted, chunk)
+        lastChunk = (chunkNumber, chunk)
         return chunk
     }
 }

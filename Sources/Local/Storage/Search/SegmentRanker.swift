@@ -55,11 +55,11 @@ struct SegmentRanker {
         let stepLimit: Int = TextSearchBudget.stepLimit
         var stepCount: Int = 0
         while next < end, stepCount < stepLimit {
-            var least: Double = Double(threshold) * SegmentRanker.margin
+            var minimumScore: Double = Double(threshold) * SegmentRanker.margin
             #if PLANTS
-            if InjectedBug.isEnabled(.rankingSkipsTooMuch) { least *= 1.5 }
+            if InjectedBug.isEnabled(.rankingSkipsTooMuch) { minimumScore *= 1.5 }
             #endif
-            while optionalCount < all.count, sums[optionalCount &+ 1] < least { optionalCount &+= 1 }
+            while optionalCount < all.count, sums[optionalCount &+ 1] < minimumScore { optionalCount &+= 1 }
             var (last, bound): (Int, Double) = (end &- 1, sums[optionalCount])
             for index in optionalCount..<all.count {
                 unsafe all[index].skip(to: next)
@@ -67,10 +67,10 @@ struct SegmentRanker {
                 bound += unsafe all[index].highestScoreInBlock
             }
             stepCount &+= 1 &+ all.count &- optionalCount
-            if bound < least {
+            if bound < minimumScore {
                 next = last &+ 1
             } else {
-                stepCount &+= score(through: last, least, bound, all, consumer)
+                stepCount &+= score(through: last, minimumScore, bound, all, consumer)
             }
         }
         return stepCount
@@ -82,7 +82,7 @@ struct SegmentRanker {
     ///   falls short of its maximum by more than `bound - least`, so that term's cursor skips it.
     @inline(__always)
     private mutating func score(
-        through last: Int, _ least: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
+        through last: Int, _ minimumScore: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
         _ consumer: (Int, Float) -> Float
     ) -> Int {
         var stepCount: Int = 0
@@ -90,7 +90,7 @@ struct SegmentRanker {
             var document: Int = PostingCursor.end
             for index in optionalCount..<all.count {
                 if unsafe all[index].document < next {
-                    let needed: Double = unsafe all[index].highestScoreInBlock - (bound - least)
+                    let needed: Double = unsafe all[index].highestScoreInBlock - (bound - minimumScore)
                     unsafe all[index].seek(next)
                     if needed > 0 { stepCount &+= unsafe all[index].skipScores(below: needed, through: last) }
                 }
@@ -100,7 +100,7 @@ struct SegmentRanker {
             next = document > last ? document : matcher?.firstMatch(from: document) ?? document
             guard next == document, document <= last else { continue }
             next = document &+ 1
-            guard reaches(least, document, all) else { continue }
+            guard reaches(minimumScore, document, all) else { continue }
             var sum: Double = 0
             for index in termOrder where unsafe all[index].document == document { sum += unsafe all[index].score }
             guard Float(sum) >= threshold else { continue }
@@ -110,23 +110,23 @@ struct SegmentRanker {
         return stepCount
     }
 
-    /// Whether the score of a document is at least `least`. If so, all cursors have been moved to it.
+    /// Whether the score of a document is at least `minimumScore`. If so, all cursors have been moved to it.
     @inline(__always)
-    private func reaches(_ least: Double, _ document: Int, _ all: UnsafeMutableBufferPointer<PostingCursor>) -> Bool {
+    private func reaches(_ minimumScore: Double, _ document: Int, _ all: UnsafeMutableBufferPointer<PostingCursor>) -> Bool {
         var sum: Double = 0
         for index in optionalCount..<all.count where unsafe all[index].document == document {
             sum += unsafe all[index].score
         }
         var index: Int = optionalCount
         while index > 0 {
-            if sum + sums[index] < least { return false }
+            if sum + sums[index] < minimumScore { return false }
             index &-= 1
             unsafe all[index].skip(to: document)
-            if unsafe sum + all[index].highestScoreInBlock + sums[index] < least { return false }
+            if unsafe sum + all[index].highestScoreInBlock + sums[index] < minimumScore { return false }
             unsafe all[index].seek(document)
             if unsafe all[index].document == document { sum += unsafe all[index].score }
         }
-        return sum >= least
+        return sum >= minimumScore
     }
 }
 

@@ -37,13 +37,13 @@ enum TextEntries {
     }
 
     static func chunk(_ range: Range<Int>, of documents: DocumentList) -> [UInt8] {
-        var (bytes, places): ([UInt8], [UInt8]) = ([], [])
+        var (bytes, rowKeys): ([UInt8], [UInt8]) = ([], [])
         for document in range {
-            places += documents.rowKey(of: document)
+            rowKeys += documents.rowKey(of: document)
             bytes.appendLittleEndian(UInt32(documents.length(of: document)))
-            bytes.appendLittleEndian(UInt32(places.count))
+            bytes.appendLittleEndian(UInt32(rowKeys.count))
         }
-        return bytes + places
+        return bytes + rowKeys
     }
 }
 

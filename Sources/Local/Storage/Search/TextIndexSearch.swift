@@ -5,7 +5,7 @@ import Primitives
 /// One search of a full-text index on one shard: in the segments of its files and memtables, and in rows that are not
 /// indexed yet.
 struct TextIndexSearch {
-    private typealias UnindexedText = (text: [UInt8], place: [UInt8])
+    private typealias UnindexedText = (text: [UInt8], rowKey: [UInt8])
 
     /// The maximum amount of unindexed text to analyze for one search, assuming one token per character. Beyond it,
     /// scanning the table is cheaper than indexing the text for each request.
@@ -78,9 +78,9 @@ struct TextIndexSearch {
     private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], isAll: Bool) {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var texts: [UnindexedText] = []
-        var (stepCount, byteCount, placeByteCount): (Int, Int, Int) = (0, 0, 0)
+        var (stepCount, byteCount, rowKeyByteCount): (Int, Int, Int) = (0, 0, 0)
         while stepCount <= command.entryLimit, byteCount <= byteLimit,
-            placeByteCount <= TextIndexSearch.unindexedMemoryLimit, !budget.isAborted
+            rowKeyByteCount <= TextIndexSearch.unindexedMemoryLimit, !budget.isAborted
         {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return (texts, true) }
@@ -89,7 +89,7 @@ struct TextIndexSearch {
                 let rowKey: [UInt8] = index.target.rowKey(of: cursor)
                 texts.append(([UInt8](text), rowKey))
                 byteCount += text.count
-                placeByteCount += rowKey.count + 96
+                rowKeyByteCount += rowKey.count + 96
             }
             stepCount += 1
             await budget.count(128)
@@ -113,10 +113,10 @@ struct TextIndexSearch {
         var found: IndexMatches = IndexMatches(limit: max(1, command.placeLimit))
         for segments in sources {
             // One match beyond the limit shows that the result is incomplete.
-            var wantedCount: Int = found.limit + 1
-            for segment in segments where wantedCount > 0 {
+            var remainingCount: Int = found.limit + 1
+            for segment in segments where remainingCount > 0 {
                 guard !budget.isAborted else { return .tooMany }
-                try await addMatches(of: segment, to: &found, &wantedCount)
+                try await addMatches(of: segment, to: &found, &remainingCount)
             }
         }
         do throws(DecodingError) {
@@ -125,16 +125,16 @@ struct TextIndexSearch {
     }
 
     private mutating func addMatches(
-        of segment: any TextSegment, to found: inout IndexMatches, _ wantedCount: inout Int
+        of segment: any TextSegment, to found: inout IndexMatches, _ remainingCount: inout Int
     ) async throws(StorageError) {
         let documents: Range<Int> = try await segment.documents(in: slice)
         guard !documents.isEmpty,
             let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
         else { return }
         var document: Int = matcher.firstMatch(from: documents.lowerBound)
-        while document < documents.upperBound, wantedCount > 0, !budget.isAborted {
+        while document < documents.upperBound, remainingCount > 0, !budget.isAborted {
             if let rowKey = try await segment.rowKey(of: document, in: slice) { found.add(rowKey) }
-            if segment.isOrdered { wantedCount -= 1 }
+            if segment.isOrdered { remainingCount -= 1 }
             document = matcher.firstMatch(from: document + 1)
             await budget.count(16)
         }

@@ -50,7 +50,7 @@ extension StorageEngine {
 /// Reads a captured SSTable sequentially and verifies its checksums, so that corruption is not copied unnoticed.
 package struct CheckedFileReader {
     private let file: BackupCapture.File
-    private var chain: BlockScanner
+    private var scanner: BlockScanner
     private var offset: Int = 0
     private var fetcher: BlockFetcher
     private var walk: BlockIndexCursor
@@ -62,7 +62,7 @@ package struct CheckedFileReader {
 
     package init(_ file: BackupCapture.File) {
         self.file = file
-        self.chain = BlockScanner(file.captured.table.file, form: file.captured.table.format)
+        self.scanner = BlockScanner(file.captured.table.file, format: file.captured.table.format)
         self.fetcher = BlockFetcher(file.captured.table, cache: nil, isScan: false)
         self.walk = BlockIndexCursor(file.captured.table.rows)
     }
@@ -74,18 +74,18 @@ package struct CheckedFileReader {
         let table: SSTable = file.captured.table
         let end: Int = min(offset + count, table.byteCount)
         guard offset < end else { return nil }
-        var yielded: Int = chain.offset
-        while chain.offset < end, let part = try await nextPart() {
+        var yielded: Int = scanner.offset
+        while scanner.offset < end, let part = try await nextPart() {
             if case .corrupt(let block) = part { throw report(at: block.offset, "a block has a wrong checksum") }
-            guard chain.offset - yielded >= CheckedFileReader.bytesPerYield else { continue }
-            yielded = chain.offset
+            guard scanner.offset - yielded >= CheckedFileReader.bytesPerYield else { continue }
+            yielded = scanner.offset
             await Task.yield()
         }
         if end == table.byteCount {
-            let footer: [UInt8] = try await chain.footer()
+            let footer: [UInt8] = try await scanner.footer()
             do throws(BlockCorruption) {
                 _ = try SSTableFooter(footer, endingAt: end)
-            } catch { throw report(at: chain.end, error.reason) }
+            } catch { throw report(at: scanner.end, error.reason) }
         }
         let bytes: [UInt8] = try await table.readBytes(end - offset, at: offset)
         guard bytes.count == end - offset else { throw report(at: offset, "the file is truncated") }
@@ -96,7 +96,7 @@ package struct CheckedFileReader {
     /// Data blocks, which make up most of the file, are located through the index. Other blocks are found by scanning.
     private mutating func nextPart() async throws(StorageError) -> BlockScanner.Part? {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-        while isWalking, (upcoming?.offset ?? -1) < chain.offset {
+        while isWalking, (upcoming?.offset ?? -1) < scanner.offset {
             do throws(StorageError) {
                 switch upcoming == nil ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher) {
                 case .end: isWalking = false
@@ -108,8 +108,8 @@ package struct CheckedFileReader {
                 isWalking = false
             }
         }
-        guard let upcoming, upcoming.offset == chain.offset else { return try await chain.next() }
-        return try await chain.next(ofSize: upcoming.storedByteCount)
+        guard let upcoming, upcoming.offset == scanner.offset else { return try await scanner.next() }
+        return try await scanner.next(ofSize: upcoming.storedByteCount)
     }
 
     private func report(at offset: Int, _ reason: String) -> StorageError {

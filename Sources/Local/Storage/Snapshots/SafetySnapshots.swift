@@ -58,11 +58,11 @@ struct SafetySnapshots: Sendable {
         try await disk.syncDirectory(directory)
     }
 
-    /// Removes safety snapshots, oldest first, until `wanted` bytes are free.
+    /// Removes safety snapshots, oldest first, until `targetFreeByteCount` bytes are free.
     ///
     /// - Returns: the names of the removed snapshots.
-    func evict(until wanted: Int) async throws(DiskError) -> [String] {
-        guard try await disk.freeByteCount(dataDirectory) < wanted else { return [] }
+    func evict(until targetFreeByteCount: Int) async throws(DiskError) -> [String] {
+        guard try await disk.freeByteCount(dataDirectory) < targetFreeByteCount else { return [] }
         var removed: [String] = []
         for (name, directory) in try await all() {
             // Remove the manifest last, because without it the remaining files would never expire.
@@ -71,7 +71,7 @@ struct SafetySnapshots: Sendable {
             try await disk.remove(directory)
             if try await disk.list("\(folder)/\(name)").isEmpty { try await disk.remove("\(folder)/\(name)") }
             if !removed.contains(name) { removed.append(name) }
-            if try await disk.freeByteCount(dataDirectory) >= wanted { break }
+            if try await disk.freeByteCount(dataDirectory) >= targetFreeByteCount { break }
         }
         return removed
     }

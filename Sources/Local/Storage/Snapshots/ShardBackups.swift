@@ -88,12 +88,12 @@ final class ShardBackups: @unchecked Sendable {
     /// Hard-links every live SSTable of a table into `directory`, which must exist. After a flush, this covers all
     /// data.
     ///
-    /// - Parameter pace: the maximum links per second, or nil for no limit.
-    func linkFiles(of table: TableStore, into directory: String, pace: Int? = nil) async throws(StorageError) {
+    /// - Parameter linksPerSecond: the maximum links per second, or nil for no limit.
+    func linkFiles(of table: TableStore, into directory: String, linksPerSecond: Int? = nil) async throws(StorageError) {
         // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
-        for (place, file) in files.enumerated() {
-            if let pace, place > 0 { try await pause(.nanoseconds(1_000_000_000 / Int64(pace))) }
+        for (fileIndex, file) in files.enumerated() {
+            if let linksPerSecond, fileIndex > 0 { try await pause(.nanoseconds(1_000_000_000 / Int64(linksPerSecond))) }
             do throws(DiskError) {
                 try await host.disk.link(
                     file.table.path, to: "\(directory)/\(SnapshotFileName.of(file, shard: index))")

@@ -20,8 +20,8 @@ package struct Snapshot: Sendable, Hashable {
     /// The name of a table's directory in a snapshot. A table name too long for the file system is truncated at the
     /// front.
     static func folderName(_ table: TableDefinition) -> String {
-        let room: Int = max(1, folderNameByteLimit - "\(table.keyspace).-\(table.id)".utf8.count)
-        return "\(table.keyspace).\(table.name.suffix(room))-\(table.id)"
+        let nameLimit: Int = max(1, folderNameByteLimit - "\(table.keyspace).-\(table.id)".utf8.count)
+        return "\(table.keyspace).\(table.name.suffix(nameLimit))-\(table.id)"
     }
 
     /// Whether a path is the directory of a change log, which only safety snapshots contain.

@@ -53,7 +53,7 @@ final class ReadMeter {
     }
 
     /// Reports that the read passed many dead rows, ending with this one, so nearby rows may be dead too.
-    func suspectDead(_ token: Token, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
+    func reportDeadRows(_ token: Token, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
         let scanOrigin = DeadRows.ScanOrigin(token: token, key: [UInt8](key), clustering: [UInt8](clustering))
         if table.dead.enqueueScan(scanOrigin) { table.searchDeadRows() }
     }
@@ -68,11 +68,11 @@ final class ReadMeter {
     func end(sources: Int, absent: Int, rows: Int, tombstones: Int) {
         if isDone { return }
         isDone = true
-        let taken: UInt64 = table.shard.time.monotonicNanoseconds &- startNanoseconds
+        let elapsedNanoseconds: UInt64 = table.shard.time.monotonicNanoseconds &- startNanoseconds
         if isRange {
-            table.meters.rangeNanoseconds.record(taken)
+            table.meters.rangeNanoseconds.record(elapsedNanoseconds)
         } else {
-            table.meters.readNanoseconds.record(taken)
+            table.meters.readNanoseconds.record(elapsedNanoseconds)
             table.meters.filesPerRead.record(UInt64(max(0, sources - memtableCount)))
             table.counters.recordFilterPasses(max(0, sources - memtableCount), falsePositiveCount: absent)
         }

@@ -33,12 +33,12 @@ package final class CapturedRows: @unchecked Sendable {
     /// The number of rows between yields to other tasks on the event loop.
     private static let rowsPerYield: Int = 128
 
-    init(_ capture: StreamCapture, _ wanted: TokenRanges, from position: StreamPosition?) {
+    init(_ capture: StreamCapture, _ requested: TokenRanges, from position: StreamPosition?) {
         self.capture = capture
         self.position = position
         var pieces: [Piece] = []
         for part in capture.parts where !part.rowSources.isEmpty {
-            for run in wanted.clamped(to: part.shard.tokens).runs where capture.ranges.contains(run) {
+            for run in requested.clamped(to: part.shard.tokens).runs where capture.ranges.contains(run) {
                 pieces.append(Piece(part: part, run: run))
             }
         }
@@ -72,7 +72,7 @@ package final class CapturedRows: @unchecked Sendable {
     private func fill(_ piece: Piece, _ byteCount: Int) async throws(StorageError) -> Bool {
         if self.cursor == nil { self.cursor = try makeCursor(piece) }
         guard let cursor = self.cursor else { return true }
-        var untilTurn: Int = CapturedRows.rowsPerYield
+        var rowsUntilYield: Int = CapturedRows.rowsPerYield
         while true {
             switch try cursor.step() {
             case .blocked: try await cursor.load()
@@ -87,9 +87,9 @@ package final class CapturedRows: @unchecked Sendable {
                 addRow(cursor)
                 if output.count >= byteCount { return false }
             }
-            untilTurn -= 1
-            if untilTurn == 0 {
-                untilTurn = CapturedRows.rowsPerYield
+            rowsUntilYield -= 1
+            if rowsUntilYield == 0 {
+                rowsUntilYield = CapturedRows.rowsPerYield
                 await Task.yield()
             }
         }

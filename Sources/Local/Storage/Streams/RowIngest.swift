@@ -50,7 +50,7 @@ final class RowIngest: @unchecked Sendable {
         guard chunk.flags.contains(.continues) == (partition != nil) else {
             throw .decoding(.invalid(offset: 0, what: "a chunk that does not continue the one before"))
         }
-        var untilTurn: Int = RowIngest.rowsPerYield
+        var rowsUntilYield: Int = RowIngest.rowsPerYield
         while true {
             let part: RowChunk.Part = try decoded { () throws(DecodingError) in try chunk.next() }
             switch part {
@@ -59,9 +59,9 @@ final class RowIngest: @unchecked Sendable {
             case .row(let clustering, let body): try add(clustering, body, chunk.bytes)
             case .endOfPartition: endPartition()
             }
-            untilTurn -= 1
-            if let writer, untilTurn == 0 || writer.needsDrain {
-                untilTurn = RowIngest.rowsPerYield
+            rowsUntilYield -= 1
+            if let writer, rowsUntilYield == 0 || writer.needsDrain {
+                rowsUntilYield = RowIngest.rowsPerYield
                 if writer.needsDrain { try await writer.drain() }
                 await Task.yield()
             }
@@ -121,16 +121,16 @@ final class RowIngest: @unchecked Sendable {
     }
 
     private func add(
-        _ place: Range<Int>, _ body: Range<Int>, _ bytes: [UInt8]
+        _ clusteringRange: Range<Int>, _ body: Range<Int>, _ bytes: [UInt8]
     ) throws(StorageError) {
         guard let partition, let writer else { throw .closed }
-        let current = [UInt8](bytes[place])
+        let current = [UInt8](bytes[clusteringRange])
         if let clustering, !ByteOrder.precedes(clustering, current) {
-            throw .decoding(.invalid(offset: place.lowerBound, what: "rows out of order"))
+            throw .decoding(.invalid(offset: clusteringRange.lowerBound, what: "rows out of order"))
         }
         try bytes.span.bytes.withUnsafeBytes { (all) throws(StorageError) in
             try writer.addRow(
-                clustering: UnsafeRawBufferPointer(rebasing: all[place]),
+                clustering: UnsafeRawBufferPointer(rebasing: all[clusteringRange]),
                 row: UnsafeRawBufferPointer(rebasing: all[body]))
         }
         clustering = current

@@ -54,7 +54,7 @@ package final class StreamCapture: Sendable {
     }
 
     /// Estimates the amount of data that is streamed row by row.
-    package func estimatedRowStreamSize(in wanted: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
+    package func estimatedRowStreamSize(in requested: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
         var byteCount = 0.0
         var partitionCount = 0.0
         for file in parts.flatMap(\.rowSources) {
@@ -63,18 +63,18 @@ package final class StreamCapture: Sendable {
             // Only part of the tokens of an SSTable shared with other shards is visible here.
             let all: ClosedRange<Token> =
                 min(statistics.firstToken, tokens.lowerBound)...max(statistics.lastToken, tokens.upperBound)
-            let share: Double = wanted.clamped(to: tokens).share(of: all)
+            let share: Double = requested.clamped(to: tokens).share(of: all)
             byteCount += share * Double(file.byteCount)
             partitionCount += share * Double(statistics.partitionCount)
         }
         return (Int(byteCount), Int(partitionCount.rounded(.up)))
     }
 
-    /// Returns a reader for the rows in `wanted`, from the SSTables that are not streamed as entire files.
+    /// Returns a reader for the rows in `requested`, from the SSTables that are not streamed as entire files.
     ///
     /// - Parameter position: where an earlier reader of the same ranges stopped.
-    package func rows(in wanted: TokenRanges, from position: StreamPosition? = nil) -> CapturedRows {
-        CapturedRows(self, wanted, from: position)
+    package func rows(in requested: TokenRanges, from position: StreamPosition? = nil) -> CapturedRows {
+        CapturedRows(self, requested, from: position)
     }
 }
 

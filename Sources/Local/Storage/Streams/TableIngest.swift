@@ -239,11 +239,11 @@ final class ShardIngest: @unchecked Sendable {
     /// Links the imported files that overlap this shard's tokens into its directory.
     func link(_ imported: [ImportedFiles.File]) async throws(StorageError) {
         try await shard.directory.ensureManifest()
-        for wanted in imported where wanted.tokens.overlaps(shard.tokens) {
+        for source in imported where source.tokens.overlaps(shard.tokens) {
             let generation: UInt64 = shard.directory.allocateGeneration()
             let file: SSTable
             do throws(StorageError) {
-                file = try await open(wanted, as: generation)
+                file = try await open(source, as: generation)
             } catch {
                 await shard.directory.removeUnlisted(generation)
                 throw error
@@ -258,12 +258,12 @@ final class ShardIngest: @unchecked Sendable {
         }
     }
 
-    private func open(_ wanted: ImportedFiles.File, as generation: UInt64) async throws(StorageError) -> SSTable {
+    private func open(_ source: ImportedFiles.File, as generation: UInt64) async throws(StorageError) -> SSTable {
         let path: String = shard.directory.folder + "/" + SSTableName.file(generation)
         do throws(DiskError) {
-            try await shard.host.disk.link(wanted.path, to: path)
+            try await shard.host.disk.link(source.path, to: path)
             try await shard.host.disk.syncDirectory(shard.directory.folder)
         } catch { throw StorageError(error) }
-        return try await SSTable.open(path: path, disk: shard.host.disk, clip: wanted.tokens.clamped(to: shard.tokens))
+        return try await SSTable.open(path: path, disk: shard.host.disk, clip: source.tokens.clamped(to: shard.tokens))
     }
 }

@@ -27,7 +27,7 @@ package final class Analyzer: Sendable {
             pool.withLock { $0.popLast() }
             ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
         defer { pool.withLock { $0.append(filters) } }
-        func takeExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, consumer) }
+        func emitExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, consumer) }
         switch chain.expansion {
         case nil: forEachWord(in: text, filters.first, consumer)
         case .grams(let sizes):
@@ -35,30 +35,30 @@ package final class Analyzer: Sendable {
                 sizes.forEachGram(of: word.term) { (range: Range<Int>, _: Int) in
                     var gram: TextToken = word
                     gram.term = UnsafeRawBufferPointer(rebasing: word.term[range])
-                    takeExpanded(gram)
+                    emitExpanded(gram)
                 }
             }
         case .cjkBigrams(let keepsUnigrams):
             var bigrams: CJKBigrams = CJKBigrams(keepsUnigrams: keepsUnigrams)
-            forEachWord(in: text, filters.first) { bigrams.add($0, takeExpanded) }
-            bigrams.finish(takeExpanded)
+            forEachWord(in: text, filters.first) { bigrams.add($0, emitExpanded) }
+            bigrams.finish(emitExpanded)
         }
     }
 
     /// The tokenizer stays some words ahead of the filters, so that their cache entries are prefetched.
     private func forEachWord(in text: UnsafeRawBufferPointer, _ filters: CachedFilters, _ consumer: (TextToken) -> Void)
     {
-        let lead: Int = 8
-        withUnsafeTemporaryAllocation(of: TextToken.self, capacity: lead) { waiting in
+        let lookahead: Int = 8
+        withUnsafeTemporaryAllocation(of: TextToken.self, capacity: lookahead) { waiting in
             var count: Int = 0
             chain.tokenizer.forEachToken(in: text) { (word: TextToken) in
                 filters.prefetch(word.term)
-                if count >= lead { Analyzer.pass(unsafe waiting[count % lead], through: filters, consumer) }
-                unsafe waiting.initializeElement(at: count % lead, to: word)
+                if count >= lookahead { Analyzer.pass(unsafe waiting[count % lookahead], through: filters, consumer) }
+                unsafe waiting.initializeElement(at: count % lookahead, to: word)
                 count &+= 1
             }
-            for index in max(0, count - lead)..<count {
-                Analyzer.pass(unsafe waiting[index % lead], through: filters, consumer)
+            for index in max(0, count - lookahead)..<count {
+                Analyzer.pass(unsafe waiting[index % lookahead], through: filters, consumer)
             }
         }
     }

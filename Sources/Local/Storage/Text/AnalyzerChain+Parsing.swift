@@ -87,11 +87,11 @@ extension AnalyzerChain {
         try step.rejectUnknownArguments()
     }
 
-    private mutating func expand(_ wanted: Expansion) throws(InvalidValue) {
-        let refusal: InvalidValue = InvalidValue("an analyzer can have only one of ngram, edgengram and cjkbigram")
-        if case .grams = tokenizer { throw refusal }
-        guard expansion == nil else { throw refusal }
-        expansion = wanted
+    private mutating func expand(_ requested: Expansion) throws(InvalidValue) {
+        let conflict: InvalidValue = InvalidValue("an analyzer can have only one of ngram, edgengram and cjkbigram")
+        if case .grams = tokenizer { throw conflict }
+        guard expansion == nil else { throw conflict }
+        expansion = requested
     }
 }
 

@@ -64,7 +64,7 @@ package struct TextAnalysis: Hashable, Sendable {
         let stemmer: Stemmer? = stemmedLanguage.flatMap { Stemmer(language: $0) }
         var seen: Set<[UInt8]> = []
         var found: [[UInt8]] = []
-        func take(_ part: ArraySlice<Int32>) {
+        func addWord(_ part: ArraySlice<Int32>) {
             let points = [Int32](part)
             if skipsStopWords, EnglishWords.stopWords.contains(CodePoints.encode(CodePoints.lowercase(points))) {
                 return
@@ -74,9 +74,9 @@ package struct TextAnalysis: Hashable, Sendable {
             if seen.insert(word).inserted { found.append(word) }
         }
         if case .separated(let separator) = words {
-            for part in text.split(separator: Int32(separator.value)) { take(part) }
+            for part in text.split(separator: Int32(separator.value)) { addWord(part) }
         } else {
-            WordBreak.forEachWord(of: text, take)
+            WordBreak.forEachWord(of: text, addWord)
         }
         return found
     }

@@ -14,20 +14,20 @@ extension AnalyzerChain.Tokenizer {
     @inline(__always)
     func forEachToken(in text: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
         var position: Int = 0
-        func takeWord(_ range: Range<Int>) {
+        func emitWord(_ range: Range<Int>) {
             let term: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: text[range])
             consumer(TextToken(term: term, position: position, start: range.lowerBound, end: range.upperBound))
             position &+= 1
         }
         switch self {
-        case .standard: WordBreak.forEachWord(inUTF8: text, takeWord)
-        case .whitespace: Self.forEachRun(in: text, where: { !CodePoints.isWhitespace($0) }, takeWord)
-        case .letter: Self.forEachRun(in: text, where: CodePoints.isLetterOrMark, takeWord)
-        case .keyword: if !text.isEmpty { takeWord(0..<text.count) }
+        case .standard: WordBreak.forEachWord(inUTF8: text, emitWord)
+        case .whitespace: Self.forEachRun(in: text, where: { !CodePoints.isWhitespace($0) }, emitWord)
+        case .letter: Self.forEachRun(in: text, where: CodePoints.isLetterOrMark, emitWord)
+        case .keyword: if !text.isEmpty { emitWord(0..<text.count) }
         case .grams(let sizes):
             sizes.forEachGram(of: text) { (range: Range<Int>, index: Int) in
                 position = index
-                takeWord(range)
+                emitWord(range)
             }
         }
     }

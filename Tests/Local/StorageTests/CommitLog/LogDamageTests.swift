@@ -38,9 +38,9 @@ import Testing
         do {
             _ = try replayAfterFlip(sync, policy: .stop, segment: 0, offset: offset)
             Issue.record("the damage was not found")
-        } catch StorageError.damaged(let file, let place, _) {
+        } catch StorageError.damaged(let file, let reportedOffset, _) {
             #expect(file.hasPrefix("/log/commitlog-"))
-            #expect(place >= 4_096 && place <= offset)
+            #expect(reportedOffset >= 4_096 && reportedOffset <= offset)
         }
     }
 

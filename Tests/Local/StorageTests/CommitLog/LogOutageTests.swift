@@ -26,8 +26,8 @@ import Testing
     private func run(
         _ sync: StorageOptions.Sync, policy: CommitLogOptions.FailurePolicy, seed: UInt64,
         break breaking: @escaping @Sendable (SimulatedDisk, CommitLogOptions) -> Void,
-        mend: @escaping @Sendable (SimulatedDisk) -> Void
-    ) throws -> (witness: LogWitness, taken: UInt64) {
+        recover: @escaping @Sendable (SimulatedDisk) -> Void
+    ) throws -> (witness: LogWitness, acceptedCount: UInt64) {
         let world = SimulatedWorld(seed: seed)
         let machine = world.makeHost(name: "a", loopCount: 2)
         let witness = LogWitness()
@@ -35,7 +35,7 @@ import Testing
         options.failurePolicy = policy
         let frozen: CommitLogOptions = options
         let host: Host = machine.host
-        let taken: UInt64 = try world.run {
+        let acceptedCount: UInt64 = try world.run {
             let log = try await CommitLog.open(frozen, host: host, replayed: LogReplay.Outcome())
             LogFixture.listen(log, witness)
             var next: UInt64 = try await LogOutageTests.append(from: 0, 100, to: log, host, witness)
@@ -44,7 +44,7 @@ import Testing
                 next = try await LogOutageTests.append(from: next, 200, to: log, host, witness)
                 try await host.time.sleep(for: .milliseconds(20))
             }
-            mend(machine.disk)
+            recover(machine.disk)
             try await host.time.sleep(for: .seconds(3))
             let before: Int = witness.acknowledged.count
             next = try await LogOutageTests.append(from: next, 100, to: log, host, witness)
@@ -56,14 +56,14 @@ import Testing
         machine.crash()
         let next: Host = machine.restart()
         _ = try world.run { try await LogFixture.replay(frozen, next, witness) }
-        return (witness, taken)
+        return (witness, acceptedCount)
     }
 
-    private func check(_ outcome: (witness: LogWitness, taken: UInt64), _ seed: UInt64) {
+    private func check(_ outcome: (witness: LogWitness, acceptedCount: UInt64), _ seed: UInt64) {
         let witness: LogWitness = outcome.witness
         #expect(!witness.failures.isEmpty, "seed \(seed)")
         // The last ones were acknowledged, so everything that was taken before them has to be there, once.
-        let missing: [UInt64] = (0..<outcome.taken).filter { witness.replayed[$0] != 1 }
+        let missing: [UInt64] = (0..<outcome.acceptedCount).filter { witness.replayed[$0] != 1 }
         #expect(missing.isEmpty, "seed \(seed): \(missing)")
         #expect(witness.isReplayOrdered, "seed \(seed)")
     }
@@ -75,7 +75,7 @@ import Testing
                 sync, policy: .stop, seed: seed,
                 break: { disk, options in
                     disk.faults.capacityByteCount = disk.usedByteCount + Int(seed) * options.segmentByteCount / 2
-                }, mend: { $0.faults.capacityByteCount = nil })
+                }, recover: { $0.faults.capacityByteCount = nil })
             check(outcome, seed)
         }
     }
@@ -86,7 +86,7 @@ import Testing
             let outcome = try run(
                 sync, policy: .ignore, seed: seed,
                 break: { disk, _ in disk.faults.failureProbability = 0.3 },
-                mend: { $0.faults.failureProbability = 0 })
+                recover: { $0.faults.failureProbability = 0 })
             check(outcome, seed)
         }
     }

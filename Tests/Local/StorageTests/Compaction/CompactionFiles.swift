@@ -27,11 +27,11 @@ enum CompactionFiles {
         sizes.enumerated().map { file(UInt64($0.offset + 1), $0.element) }
     }
 
-    static func scene(now: Int64 = 0, grace: Int64 = 0, flush mebibytes: Int = 1) -> CompactionContext {
-        var scene = CompactionContext()
-        scene.nowSeconds = now
-        scene.grace = GracePeriod(seconds: grace)
-        scene.flushByteCount = mebibytes * mebibyte
-        return scene
+    static func context(now: Int64 = 0, grace: Int64 = 0, flush mebibytes: Int = 1) -> CompactionContext {
+        var context = CompactionContext()
+        context.nowSeconds = now
+        context.grace = GracePeriod(seconds: grace)
+        context.flushByteCount = mebibytes * mebibyte
+        return context
     }
 }

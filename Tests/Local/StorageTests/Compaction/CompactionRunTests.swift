@@ -76,8 +76,8 @@ import Testing
         }
         var versions: [[ModelPartition]] = []
         for partition in models.flatMap(\.partitions) {
-            let place: Int? = versions.firstIndex { $0[0].token == partition.token && $0[0].key == partition.key }
-            if let place { versions[place].append(partition) } else { versions.append([partition]) }
+            let index: Int? = versions.firstIndex { $0[0].token == partition.token && $0[0].key == partition.key }
+            if let index { versions[index].append(partition) } else { versions.append([partition]) }
         }
         let merged: [ModelPartition] = try versions.map { try CompactionRunTests.merge($0) }
         let kept: [ModelPartition] = merged.filter {

@@ -24,14 +24,14 @@ import Testing
     @Test(arguments: cases.indices)
     func picksTheBucketsThatAreFull(index: Int) {
         let example = SizeTieredStrategyTests.cases[index]
-        let plans = SizeTieredStrategy().plans(CompactionFiles.files(example.sizes), CompactionFiles.scene())
+        let plans = SizeTieredStrategy().plans(CompactionFiles.files(example.sizes), CompactionFiles.context())
         #expect(plans.map(\.generations) == example.picked)
         #expect(plans.allSatisfy { $0.reason == .similarSizes })
     }
 
     @Test func takesNoMoreThanTheMaximum() throws {
         let strategy = try SizeTieredStrategy(options: ["max_threshold": "5"])
-        let plans = strategy.plans(CompactionFiles.files([3, 1, 1, 2, 1, 1, 2, 1]), CompactionFiles.scene())
+        let plans = strategy.plans(CompactionFiles.files([3, 1, 1, 2, 1, 1, 2, 1]), CompactionFiles.context())
         #expect(plans.map(\.generations) == [[2, 3, 5, 6, 8]])
     }
 
@@ -42,12 +42,12 @@ import Testing
             files.append(CompactionFiles.file(generation, 200, 0...50))
             files.append(CompactionFiles.file(generation + 1, 200, 50...100))
         }
-        let plans = SizeTieredStrategy().plans(files, CompactionFiles.scene())
+        let plans = SizeTieredStrategy().plans(files, CompactionFiles.context())
         #expect(plans.map(\.generations) == [[1, 3, 5, 7], [2, 4, 6, 8]])
         let whole = CompactionFiles.file(9, 400)
-        let joined = SizeTieredStrategy().plans(files + [whole], CompactionFiles.scene())
+        let joined = SizeTieredStrategy().plans(files + [whole], CompactionFiles.context())
         #expect(joined.map(\.generations) == [[1, 2, 3, 4, 5, 6, 7, 8, 9]])
-        #expect(SizeTieredStrategy().plans(Array(files.prefix(6)), CompactionFiles.scene()).isEmpty)
+        #expect(SizeTieredStrategy().plans(Array(files.prefix(6)), CompactionFiles.context()).isEmpty)
     }
 
     @Test func picksOneFileForItsTombstones() throws {
@@ -62,7 +62,7 @@ import Testing
         func picked(_ files: [CompactionCandidate], now: Int64, grace: Int64, _ options: [String: String] = [:])
             throws -> [[UInt64]]
         {
-            try SizeTieredStrategy(options: options).plans(files, CompactionFiles.scene(now: now, grace: grace))
+            try SizeTieredStrategy(options: options).plans(files, CompactionFiles.context(now: now, grace: grace))
                 .map(\.generations)
         }
         // Too young, then in its grace, then ripe.
@@ -83,7 +83,7 @@ import Testing
     @Test func aDisabledStrategyPlansNothing() throws {
         for name in ["SizeTiered", "Leveled", "TimeWindow", "Unified"] {
             let strategy = try CompactionStrategies.make(["class": "\(name)CompactionStrategy", "enabled": "false"])
-            #expect(strategy.plans(CompactionFiles.files([1, 1, 1, 1]), CompactionFiles.scene()).isEmpty)
+            #expect(strategy.plans(CompactionFiles.files([1, 1, 1, 1]), CompactionFiles.context()).isEmpty)
         }
     }
 

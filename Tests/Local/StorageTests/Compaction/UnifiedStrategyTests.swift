@@ -9,7 +9,7 @@ import Testing
     ) throws -> [[UInt64]] {
         let strategy = try UnifiedStrategy(
             options: options.merging(["scaling_parameters": scaling]) { written, _ in written })
-        return strategy.plans(files, CompactionFiles.scene()).map(\.generations)
+        return strategy.plans(files, CompactionFiles.context()).map(\.generations)
     }
 
     @Test func aLevelIsMergedOnceEnoughFilesHaveTheSameTokens() throws {
@@ -21,9 +21,9 @@ import Testing
     }
 
     @Test func whatWasMergedOfOneLevelBelongsToTheNext() {
-        let scene = CompactionFiles.scene()
+        let context = CompactionFiles.context()
         for (percent, level) in [(100, 0), (300, 0), (360, 1), (1_200, 1), (1_440, 2)] {
-            #expect(UnifiedStrategy().level(density: Double(percent) * 10_485.76, scene) == level, "\(percent) %")
+            #expect(UnifiedStrategy().level(density: Double(percent) * 10_485.76, context) == level, "\(percent) %")
         }
     }
 
@@ -55,21 +55,21 @@ import Testing
     }
 
     @Test func whileNothingIsWrittenTheSmallestAreMergedUntilFewAreLeft() throws {
-        var scene = CompactionFiles.scene()
+        var context = CompactionFiles.context()
         let strategy = UnifiedStrategy()
         let files = CompactionFiles.files([300, 1, 70, 2, 20, 1, 5])
-        #expect(strategy.plans(files, scene) == [])
-        scene.isQuiet = true
-        let plans = strategy.plans(files, scene)
+        #expect(strategy.plans(files, context) == [])
+        context.isQuiet = true
+        let plans = strategy.plans(files, context)
         #expect(plans.map(\.generations) == [[2, 4, 6]] && plans.map(\.reason) == [.quiet])
-        #expect(strategy.plans(Array(files.dropFirst(2)), scene) == [])
+        #expect(strategy.plans(Array(files.dropFirst(2)), context) == [])
         // Only files that a read may meet together count.
         let apart = (1...5).flatMap {
             [CompactionFiles.file(UInt64($0), $0 * 3, 0...50), CompactionFiles.file(UInt64($0 + 5), $0 * 3, 50...100)]
         }
-        #expect(strategy.plans(apart, scene) == [])
+        #expect(strategy.plans(apart, context) == [])
         let sixth = CompactionFiles.file(11, 400, 20...70)
-        let merged = try #require(strategy.plans(apart + [sixth], scene).first)
+        let merged = try #require(strategy.plans(apart + [sixth], context).first)
         #expect(merged.generations == [1, 2] || merged.generations == [6, 7])
     }
 
@@ -79,7 +79,7 @@ import Testing
     ])
     func largeResultsAreCut(mebibytes: Int, pieces: Int) {
         let count = UnifiedStrategy().pieceCount(
-            density: Double(mebibytes) * 1_048_576, CompactionFiles.scene())
+            density: Double(mebibytes) * 1_048_576, CompactionFiles.context())
         #expect(count == pieces)
     }
 
@@ -96,15 +96,15 @@ import Testing
     @Test func aReadLooksIntoOneFileOfEachLevelAboveTheFirst() throws {
         let strategy = try LeveledStrategy(options: ["sstable_size_in_mb": "5", "fanout_size": "10"])
         func plans(_ files: [CompactionCandidate]) -> [[UInt64]] {
-            strategy.plans(files, CompactionFiles.scene()).map(\.generations)
+            strategy.plans(files, CompactionFiles.context()).map(\.generations)
         }
         #expect(plans(CompactionFiles.files([1, 1, 1])).isEmpty)
         #expect(plans(CompactionFiles.files([1, 1, 1, 1])) == [[1, 2, 3, 4]])
         // 20 and 30 MiB are both of the second level; 200 MiB are of the third.
         #expect(plans(CompactionFiles.files([20, 200, 1])).isEmpty)
         #expect(plans(CompactionFiles.files([20, 30, 200, 1])) == [[1, 2]])
-        #expect(strategy.pieceCount(density: 40 * 1_048_576, CompactionFiles.scene()) == 8)
-        #expect(strategy.pieceCount(density: 4 * 1_048_576, CompactionFiles.scene()) == 1)
+        #expect(strategy.pieceCount(density: 40 * 1_048_576, CompactionFiles.context()) == 8)
+        #expect(strategy.pieceCount(density: 4 * 1_048_576, CompactionFiles.context()) == 1)
     }
 }
 
@@ -121,11 +121,11 @@ import Testing
             file(1, atHour: 0), file(2, atHour: 1), file(3, atHour: 2), file(4, atHour: 4), file(5, atHour: 5),
         ]
         // Hours 0 and 1 are one window; 4 and 5 are the newest, where two files are too few.
-        let plans = strategy.plans(files, CompactionFiles.scene())
+        let plans = strategy.plans(files, CompactionFiles.context())
         #expect(plans.map(\.generations) == [[1, 2]])
         #expect(plans.map(\.reason) == [.window])
         let more = strategy.plans(
-            files + [file(6, atHour: 5), file(7, atHour: 4)], CompactionFiles.scene())
+            files + [file(6, atHour: 5), file(7, atHour: 4)], CompactionFiles.context())
         #expect(more.map(\.generations) == [[4, 5, 6, 7], [1, 2]])
     }
 

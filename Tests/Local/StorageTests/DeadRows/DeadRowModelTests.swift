@@ -15,7 +15,7 @@ import Testing
             let world = SimulatedWorld(seed: UInt64(seed))
             let host: Host = world.makeHost(name: "a").host
             try world.run(on: host.loops[0]) {
-                var run = Run(seed: UInt64(seed), host: host, test: try await DeadRowTests.open(host, merges: true))
+                var run = Run(seed: UInt64(seed), host: host, test: try await DeadRowTests.open(host, compacts: true))
                 for _ in 0..<1_000 { try await run.step() }
                 #expect(run.passedCount > 0, "seed \(seed)")
             }
@@ -90,9 +90,9 @@ import Testing
         private mutating func search(_ key: [UInt8]) {
             guard let table = test.engine.shards[0].table(EngineChange.table) else { return }
             let row = UInt8.random(in: 0..<200, using: &random)
-            let place = DeadRows.ScanOrigin(
+            let origin = DeadRows.ScanOrigin(
                 token: Token(ofKey: key.span.bytes), key: key, clustering: EngineChange.clustering(row))
-            if table.dead.enqueueScan(place) { table.searchDeadRows() }
+            if table.dead.enqueueScan(origin) { table.searchDeadRows() }
         }
 
         private mutating func slices() -> (slices: [ClusteringSlice], rows: [Range<UInt8>]) {

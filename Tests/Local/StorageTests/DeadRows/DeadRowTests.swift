@@ -8,10 +8,10 @@ import Testing
 
 /// Reads pass over rows that are known to be dead, and nobody can tell by what they find.
 @Suite struct DeadRowTests {
-    static func open(_ host: Host, merges: Bool = false) async throws -> EngineUnderTest {
+    static func open(_ host: Host, compacts: Bool = false) async throws -> EngineUnderTest {
         var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
         options.segmentByteCount = 64 << 10
-        options.isCompactionEnabled = merges
+        options.isCompactionEnabled = compacts
         return try await EngineUnderTest.open(options, host: host)
     }
 

@@ -40,7 +40,7 @@ import Testing
     }
 
     /// Begins to merge the whole table, slowly, and returns when some pieces of it are done.
-    private static func halfMerge(_ test: EngineUnderTest, keys: Int) async throws -> LoopCall<Void> {
+    private static func compactHalfway(_ test: EngineUnderTest, keys: Int) async throws -> LoopCall<Void> {
         let shard: ShardStore = test.engine.shards[0]
         let table: TableStore = try #require(shard.table(BackgroundCompactionTests.table))
         try await test.engine.setAutoCompactionEnabled(false, tables: [BackgroundCompactionTests.table])
@@ -109,7 +109,7 @@ import Testing
             let test = try await EngineUnderTest.open(
                 BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host,
                 tables: [BackgroundCompactionTests.definition()])
-            _ = try await BackgroundCompactionTests.halfMerge(test, keys: 300)
+            _ = try await BackgroundCompactionTests.compactHalfway(test, keys: 300)
             #expect(try await test.visible(now: 1_000).count == 300)
             return try #require(test.engine.shards[0].table(BackgroundCompactionTests.table)).sstables.map(\.generation)
         }
@@ -136,7 +136,7 @@ import Testing
             let test = try await EngineUnderTest.open(
                 BackgroundCompactionTests.options(bytesPerSecond: 1_000), host: host,
                 tables: [BackgroundCompactionTests.definition()])
-            let merge: LoopCall<Void> = try await BackgroundCompactionTests.halfMerge(test, keys: 300)
+            let compaction: LoopCall<Void> = try await BackgroundCompactionTests.compactHalfway(test, keys: 300)
             try await test.engine.snapshot(named: "half")
             // What the merge has taken from the files must not come back with them.
             for key in 0..<150 {
@@ -146,7 +146,7 @@ import Testing
                         nowSeconds: 1_000))
             }
             test.engine.setCompactionThroughput(0)
-            try await merge.value()
+            try await compaction.value()
             let before = try await test.visible(now: 1_000)
             try await test.engine.truncate(id: BackgroundCompactionTests.table)
             let files: [String] = machine.disk.files(under: "/var/data/snapshots/half").filter { $0.hasSuffix(".sst") }
@@ -259,9 +259,9 @@ import Testing
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(BackgroundCompactionTests.options(), host: host, tables: tables)
             let shard: ShardStore = test.engine.shards[0]
-            let taken: TableStore = try #require(shard.table(BackgroundCompactionTests.table))
+            let locked: TableStore = try #require(shard.table(BackgroundCompactionTests.table))
             let free: TableStore = try #require(shard.table(id))
-            await taken.compactionLock.lockExclusive()
+            await locked.compactionLock.lockExclusive()
             for round in 0..<4 as Range<Int64> {
                 try await test.write(BackgroundCompactionTests.insert(1, at: 10 + round))
                 for key in 0..<60 {
@@ -270,9 +270,9 @@ import Testing
                 try await test.engine.flush()
             }
             try await host.time.sleep(for: .seconds(5))
-            #expect(taken.readDepth == 4 && free.readDepth == 1)
-            taken.compactionLock.unlockExclusive()
-            try await test.wait(until: "the unlocked table is merged", within: .seconds(5)) { taken.readDepth == 1 }
+            #expect(locked.readDepth == 4 && free.readDepth == 1)
+            locked.compactionLock.unlockExclusive()
+            try await test.wait(until: "the unlocked table is merged", within: .seconds(5)) { locked.readDepth == 1 }
         }
     }
 
@@ -299,9 +299,9 @@ import Testing
 
     /// What an engine has told.
     private final class Witness: Sendable {
-        private let told = Mutex<[StorageEvent]>([])
-        var events: [StorageEvent] { told.withLock { $0 } }
-        func hear(_ event: StorageEvent) { told.withLock { $0.append(event) } }
+        private let recorded = Mutex<[StorageEvent]>([])
+        var events: [StorageEvent] { recorded.withLock { $0 } }
+        func hear(_ event: StorageEvent) { recorded.withLock { $0.append(event) } }
     }
 
     @Test func writesAreSlowedBeforeReadsHaveToLookIntoTooManyFiles() throws {

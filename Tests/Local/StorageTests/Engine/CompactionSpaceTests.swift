@@ -99,7 +99,7 @@ import Testing
                     await table.compactionLock.lockExclusive()
                 }
                 let isDone = try await table.shard.maintenance.compactor.compact(
-                    generations, of: table, isPatient: true)
+                    generations, of: table, yieldsToLockWaiters: true)
                 #expect(!isDone)
                 table.compactionLock.unlockExclusive()
                 await waiter.wait()

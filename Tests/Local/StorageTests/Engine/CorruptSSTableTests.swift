@@ -32,7 +32,7 @@ import Testing
     }
 
     /// What befalls the file at a path.
-    private typealias Damage = (SimulatedDisk, String) -> Void
+    private typealias Corruption = (SimulatedDisk, String) -> Void
 
     private static func spoilBlock(_ disk: SimulatedDisk, _ path: String) {
         disk.flipBit(3, ofByte: disk.size(of: path) / 4, in: path)
@@ -40,7 +40,7 @@ import Testing
 
     /// Writes a file of 300 partitions, changes it while no process runs, and opens the engine again.
     private func run(
-        after change: Damage,
+        after change: Corruption,
         _ body: @escaping @Sendable (EngineUnderTest, TableStore, SimulatedDisk) async throws -> Void
     ) throws {
         let world = SimulatedWorld(seed: 11)
@@ -139,8 +139,8 @@ import Testing
     }
 
     @Test func aFileThatIsMissingDoesNotKeepTheNodeFromStarting() throws {
-        let damage: Damage = { disk, path in disk.deleteFile(path) }
-        try run(after: damage) { test, table, _ in
+        let corruption: Corruption = { disk, path in disk.deleteFile(path) }
+        try run(after: corruption) { test, table, _ in
             #expect(test.engine.health.setAside.count == 1 && table.rangeState.lostFiles.count == 1)
             let (found, failed) = try await CorruptSSTableTests.count(test)
             #expect(found == 0 && failed == 300)
@@ -156,7 +156,7 @@ import Testing
 
     /// The disk has the file again, as after a cable was loose.
     @Test func aFileThatTheDiskCouldNotReadForAWhileIsWholeAgainByItself() throws {
-        let wearOut: Damage = { disk, path in disk.markUnreadable(0..<disk.size(of: path), in: path) }
+        let wearOut: Corruption = { disk, path in disk.markUnreadable(0..<disk.size(of: path), in: path) }
         let world = SimulatedWorld(seed: 13)
         let machine = world.makeHost(name: "a")
         var host: Host = machine.host
@@ -186,8 +186,8 @@ import Testing
     }
 
     @Test func whatTheDiskCannotReadIsDamageForReadsAndMerges() throws {
-        let damage: Damage = { disk, path in disk.markUnreadable(0..<(disk.size(of: path) / 3), in: path) }
-        try run(after: damage) { test, table, _ in
+        let corruption: Corruption = { disk, path in disk.markUnreadable(0..<(disk.size(of: path) / 3), in: path) }
+        try run(after: corruption) { test, table, _ in
             let (found, failed) = try await CorruptSSTableTests.count(test)
             #expect(found > 0 && failed > 0 && found + failed == 300)
             for round in 1...8 { try await CorruptSSTableTests.write(0..<20, to: test, at: Int64(round) * 100) }
@@ -202,8 +202,8 @@ import Testing
     /// Each byte behind the data: root, filter, statistics, footer. Nothing is lost with any of them.
     @Test func noByteBehindTheDataCostsARow() throws {
         for offset in stride(from: 20, to: 1_100, by: 71) {
-            let damage: Damage = { disk, path in disk.flipBit(1, ofByte: disk.size(of: path) - offset, in: path) }
-            try run(after: damage) { test, table, _ in
+            let corruption: Corruption = { disk, path in disk.flipBit(1, ofByte: disk.size(of: path) - offset, in: path) }
+            try run(after: corruption) { test, table, _ in
                 try await test.host.time.sleep(for: .seconds(3))
                 let counted: (found: Int, failed: Int) = try await CorruptSSTableTests.count(test)
                 #expect(counted == (300, 0), "offset \(offset)")

@@ -264,12 +264,12 @@ final class EngineCrashRun: @unchecked Sendable {
         let now: Int64 = test.host.time.wallSeconds
         let found: [[UInt8]: [String]] = try await test.visible(command, now: now)
         for key in EngineCrashRun.keys {
-            var wanted: [String] = model.visible(key, now: now)
+            var expected: [String] = model.visible(key, now: now)
             if command.isReversed {
-                let head: Int = wanted.first?.hasPrefix("static") == true ? 1 : 0
-                wanted = Array(wanted[..<head]) + wanted[head...].reversed()
+                let head: Int = expected.first?.hasPrefix("static") == true ? 1 : 0
+                expected = Array(expected[..<head]) + expected[head...].reversed()
             }
-            if found[key] ?? [] != wanted { throw mismatch("scan", key, found[key] ?? [], wanted) }
+            if found[key] ?? [] != expected { throw mismatch("scan", key, found[key] ?? [], expected) }
         }
         if found.count > EngineCrashRun.keys.count { throw EngineMismatch("seed \(seed): partitions nobody wrote") }
     }
@@ -280,13 +280,13 @@ final class EngineCrashRun: @unchecked Sendable {
         let now: Int64 = test.host.time.wallSeconds
         let found: String? = try await test.readRow(key: key, row: row, now: now)
         let line: String? = model.visible(key, now: now).first { $0.hasPrefix("\(row) ") }
-        let wanted: String? = line.map { String($0.dropFirst("\(row) ".count)) }
-        if found != wanted { throw mismatch("row \(row)", key, [found ?? "-"], [wanted ?? "-"]) }
+        let expected: String? = line.map { String($0.dropFirst("\(row) ".count)) }
+        if found != expected { throw mismatch("row \(row)", key, [found ?? "-"], [expected ?? "-"]) }
     }
 
-    private func mismatch(_ what: String, _ key: [UInt8], _ found: [String], _ wanted: [String]) -> EngineMismatch {
+    private func mismatch(_ what: String, _ key: [UInt8], _ found: [String], _ expected: [String]) -> EngineMismatch {
         EngineMismatch(
-            "seed \(seed): \(what) of \(key)\n found \(found)\nwanted \(wanted)\n"
+            "seed \(seed): \(what) of \(key)\n found \(found)\nwanted \(expected)\n"
                 + trail.suffix(60).joined(separator: "\n"))
     }
 }

@@ -30,9 +30,9 @@ final class AcknowledgementWaiter: @unchecked Sendable {
     }
 
     private func wake(upTo position: LogPosition, _ failure: StorageError?) {
-        let told = waiting.filter { $0.position <= position }
+        let ready = waiting.filter { $0.position <= position }
         waiting.removeAll { $0.position <= position }
-        for entry in told { entry.continuation.resume(returning: failure) }
+        for entry in ready { entry.continuation.resume(returning: failure) }
     }
 }
 

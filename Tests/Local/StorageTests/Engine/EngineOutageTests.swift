@@ -28,9 +28,9 @@ import Testing
 
     /// What an engine has told.
     private final class Witness: Sendable {
-        private let told = Mutex<[StorageEvent]>([])
-        var events: [StorageEvent] { told.withLock { $0 } }
-        func hear(_ event: StorageEvent) { told.withLock { $0.append(event) } }
+        private let recorded = Mutex<[StorageEvent]>([])
+        var events: [StorageEvent] { recorded.withLock { $0 } }
+        func hear(_ event: StorageEvent) { recorded.withLock { $0.append(event) } }
     }
 
     @Test(arguments: [false, true]) func whatAFailedSyncHasLostIsWrittenElsewhere(isFull: Bool) throws {

@@ -36,8 +36,8 @@ import Testing
             try await RecoverableDropTests.drop(test, way)
             #expect(try await test.liveKeys() == RecoverableDropTests.kept)
             let snapshot: Snapshot = try #require(try await test.engine.snapshots().first)
-            let life: Int64 = try #require(snapshot.expiresMilliseconds) - snapshot.createdMilliseconds
-            #expect(snapshot.name.hasPrefix("cleanup-") && (86_400_000...90_000_000).contains(life))
+            let ttlMilliseconds: Int64 = try #require(snapshot.expiresMilliseconds) - snapshot.createdMilliseconds
+            #expect(snapshot.name.hasPrefix("cleanup-") && (86_400_000...90_000_000).contains(ttlMilliseconds))
             try await test.restore(snapshot)
             #expect(try await test.liveKeys() == RecoverableDropTests.all)
         }

@@ -31,9 +31,9 @@ import Testing
         var pace = MemtableBackpressure(limitByteCount: 100 << 20, flushThreshold: 0.4)
         for _ in 0..<20 { pace.memtableWritten(byteCount: 40 << 20, nanoseconds: 4_000_000_000) }
         pace.memtableWritten(byteCount: 100, nanoseconds: 4_000_000_000)
-        #expect(pace.bytesPerSecond(takenByteCount: 59 << 20) == nil)
-        #expect(try #require(pace.bytesPerSecond(takenByteCount: 70 << 20)) > Double(10 << 20))
-        #expect(try #require(pace.bytesPerSecond(takenByteCount: 95 << 20)) < Double(1 << 20))
+        #expect(pace.bytesPerSecond(usedByteCount: 59 << 20) == nil)
+        #expect(try #require(pace.bytesPerSecond(usedByteCount: 70 << 20)) > Double(10 << 20))
+        #expect(try #require(pace.bytesPerSecond(usedByteCount: 95 << 20)) < Double(1 << 20))
     }
 
     /// In the time of the simulation.

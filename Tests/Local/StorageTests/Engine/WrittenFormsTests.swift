@@ -76,7 +76,7 @@ import Testing
             found["/log"] = try await Self.digest("/log/" + (try #require(segments.first)), machine.host.disk)
             return found
         }
-        let wanted: [String: String] = files.merging(["/data/layout": "25599a86", "/log": "5842503b"]) { $1 }
-        #expect(found == wanted, "a file has another form than it had")
+        let expected: [String: String] = files.merging(["/data/layout": "25599a86", "/log": "5842503b"]) { $1 }
+        #expect(found == expected, "a file has another form than it had")
     }
 }

@@ -7,12 +7,12 @@ import Testing
 @Suite struct HashTreeTests {
     private static let frame = HashFrame(nowSeconds: 1_000, purgeSeconds: 100)
 
-    private static func leaf(_ tokens: ClosedRange<Int64>, _ number: UInt64, _ life: LeafValidity = LeafValidity())
+    private static func leaf(_ tokens: ClosedRange<Int64>, _ number: UInt64, _ validity: LeafValidity = LeafValidity())
         -> HashTree.Leaf
     {
         HashTree.Leaf(
             tokens: Token(tokens.lowerBound)...Token(tokens.upperBound),
-            hash: LeafHash(low: number, high: 0, unitCount: 1), life: life)
+            hash: LeafHash(low: number, high: 0, unitCount: 1), validity: validity)
     }
 
     private static func known(_ tree: HashTree, _ tokens: ClosedRange<Int64>) -> UInt64? {
@@ -70,25 +70,25 @@ import Testing
     }
 
     @Test func aHashHoldsOnlyWhileTimeChangesNothing() {
-        var life = LeafValidity()
-        life.expiredUntil = 900
-        life.aliveUntil = 1_100
-        life.newestOmittedTombstone = 50
-        life.oldestTombstone = 200
-        #expect(life.holds(for: HashFrame(nowSeconds: 900, purgeSeconds: 51)))
-        #expect(life.holds(for: HashFrame(nowSeconds: 1_099, purgeSeconds: 200)))
-        #expect(!life.holds(for: HashFrame(nowSeconds: 899, purgeSeconds: 100)))
-        #expect(!life.holds(for: HashFrame(nowSeconds: 1_100, purgeSeconds: 100)))
-        #expect(!life.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 50)))
-        #expect(!life.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 201)))
+        var validity = LeafValidity()
+        validity.expiredUntilSeconds = 900
+        validity.aliveUntilSeconds = 1_100
+        validity.newestOmittedTombstone = 50
+        validity.oldestTombstone = 200
+        #expect(validity.holds(for: HashFrame(nowSeconds: 900, purgeSeconds: 51)))
+        #expect(validity.holds(for: HashFrame(nowSeconds: 1_099, purgeSeconds: 200)))
+        #expect(!validity.holds(for: HashFrame(nowSeconds: 899, purgeSeconds: 100)))
+        #expect(!validity.holds(for: HashFrame(nowSeconds: 1_100, purgeSeconds: 100)))
+        #expect(!validity.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 50)))
+        #expect(!validity.holds(for: HashFrame(nowSeconds: 1_000, purgeSeconds: 201)))
         #expect(LeafValidity().holds(for: HashFrame(nowSeconds: 0, purgeSeconds: .min)))
     }
 
     @Test func aTreeSurvivesItsEncodingWithoutWhatIsForgotten() throws {
         var tree = HashTree()
-        var life = LeafValidity()
-        life.oldestTombstone = 500
-        tree.put([HashTreeTests.leaf(0...9, 1, life), HashTreeTests.leaf(10...19, 2), HashTreeTests.leaf(30...39, 3)])
+        var validity = LeafValidity()
+        validity.oldestTombstone = 500
+        tree.put([HashTreeTests.leaf(0...9, 1, validity), HashTreeTests.leaf(10...19, 2), HashTreeTests.leaf(30...39, 3)])
         tree.invalidate(Token(15))
         var writer = ByteWriter()
         tree.write(to: &writer)
@@ -97,7 +97,7 @@ import Testing
         let read = try HashTree(from: &reader)
         #expect(read.count == 2)
         #expect(HashTreeTests.known(read, 30...39) == 3)
-        #expect(read.leaf(Token(0)...Token(9), HashTreeTests.frame)?.life == life)
+        #expect(read.leaf(Token(0)...Token(9), HashTreeTests.frame)?.validity == validity)
     }
 
     @Test(arguments: [0, 1, 3, 4, 40, 75]) func aTreeThatIsCutShortIsRefused(_ length: Int) {

@@ -8,11 +8,11 @@ import Testing
 @Suite struct IndexRunTests {
     private struct Entry: Hashable, Comparable {
         var term: [UInt8]
-        var place: [UInt8]
+        var rowKey: [UInt8]
 
         static func < (left: Entry, right: Entry) -> Bool {
             left.term == right.term
-                ? ByteOrder.precedes(left.place, right.place) : ByteOrder.precedes(left.term, right.term)
+                ? ByteOrder.precedes(left.rowKey, right.rowKey) : ByteOrder.precedes(left.term, right.term)
         }
     }
 
@@ -21,20 +21,20 @@ import Testing
         let term =
             [UInt8](repeating: UInt8(random.below(2)), count: 1 + random.below(12)) + [UInt8(random.below(termCount))]
         let key: [UInt8] = [UInt8(random.below(200)), UInt8(random.below(3))]
-        let place = IndexedRowKey(
+        let rowKey = IndexedRowKey(
             token: Token(Int64(random.below(50)) - 25), key: key, clustering: [UInt8(random.below(2))])
-        return Entry(term: term, place: place.bytes)
+        return Entry(term: term, rowKey: rowKey.bytes)
     }
 
     @Test(arguments: [(1, 10), (4_095, 3), (4_096, 100), (30_000, 200), (90_000, 2)])
     func entriesComeInOrderAndOnce(count: Int, termCount: Int) throws {
         var random = SeededGenerator(seed: UInt64(count))
         var runs = IndexRunSet()
-        var wanted: Set<Entry> = []
+        var expected: Set<Entry> = []
         for number in 0..<count {
             let entry: Entry = Self.entry(&random, termCount)
-            wanted.insert(entry)
-            runs.add(entry.term, entry.place)
+            expected.insert(entry)
+            runs.add(entry.term, entry.rowKey)
             // Somebody looks now and then.
             if number % 997 == 0 { _ = runs.all() }
         }
@@ -46,9 +46,9 @@ import Testing
             #expect(cursor.token == IndexTerms.token(of: term))
             // What nobody reads is passed over.
             if term.last == 1 { continue }
-            while cursor.nextRow() == .ready { found.append(Entry(term: term, place: [UInt8](cursor.clustering))) }
+            while cursor.nextRow() == .ready { found.append(Entry(term: term, rowKey: [UInt8](cursor.clustering))) }
         }
-        #expect(found == wanted.filter { $0.term.last != 1 }.sorted())
+        #expect(found == expected.filter { $0.term.last != 1 }.sorted())
         #expect(all.count <= 16, "\(all.count) runs")
     }
 
@@ -59,24 +59,24 @@ import Testing
         for _ in 0..<3_000 {
             let entry: Entry = Self.entry(&random, 5)
             entries.insert(entry)
-            batch.add(entry.term, entry.place)
+            batch.add(entry.term, entry.rowKey)
         }
         let run: IndexRun = batch.all()[0]
         let sorted: [Entry] = (0..<run.count).map { number in
-            Entry(term: run[number].withTerm { [UInt8]($0) }, place: run[number].rowKey)
+            Entry(term: run[number].withTerm { [UInt8]($0) }, rowKey: run[number].rowKey)
         }
         #expect(sorted == sorted.sorted())
         for _ in 0..<300 {
-            let sought: Entry = Self.entry(&random, 6)
-            let first: Int = run.lowerBound(sought.term)
-            #expect(first == sorted.firstIndex { !ByteOrder.precedes($0.term, sought.term) } ?? sorted.count)
+            let target: Entry = Self.entry(&random, 6)
+            let first: Int = run.lowerBound(target.term)
+            #expect(first == sorted.firstIndex { !ByteOrder.precedes($0.term, target.term) } ?? sorted.count)
             guard first < run.count else { continue }
             let end: Int = run.end(from: first)
             #expect(sorted[first..<end].allSatisfy { $0.term == sorted[first].term })
             #expect(end == run.count || sorted[end].term != sorted[first].term)
-            let bound = try #require(RowKeyBound(sought.place))
-            let place: Int = run.index(of: bound, from: first)
-            #expect(place == sorted[first..<end].firstIndex { !ByteOrder.precedes($0.place, sought.place) } ?? end)
+            let bound = try #require(RowKeyBound(target.rowKey))
+            let position: Int = run.index(of: bound, from: first)
+            #expect(position == sorted[first..<end].firstIndex { !ByteOrder.precedes($0.position, target.position) } ?? end)
         }
     }
 
@@ -90,9 +90,9 @@ import Testing
         }
         let cursor = IndexRunCursor(runs.all())
         #expect(cursor.nextPartition() == .ready)
-        var places: [[UInt8]] = []
-        while cursor.nextRow() == .ready { places.append([UInt8](cursor.clustering)) }
-        #expect(places.count == 20_000)
-        #expect(zip(places, places.dropFirst()).allSatisfy { ByteOrder.precedes($0, $1) })
+        var rowKeys: [[UInt8]] = []
+        while cursor.nextRow() == .ready { rowKeys.append([UInt8](cursor.clustering)) }
+        #expect(rowKeys.count == 20_000)
+        #expect(zip(rowKeys, rowKeys.dropFirst()).allSatisfy { ByteOrder.precedes($0, $1) })
     }
 }

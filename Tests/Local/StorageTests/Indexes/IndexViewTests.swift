@@ -39,7 +39,7 @@ import Testing
             var search = IndexTermSearch(command, index, table)
             await shard.maintenance.indexBuilder.index(table.sstables, of: table)
             var counts: [Int] = [table.unindexedSSTables(index).count]
-            if case .places(let places, isComplete: true, _) = try await search.run() { counts.append(places.count) }
+            if case .places(let rowKeys, isComplete: true, _) = try await search.run() { counts.append(rowKeys.count) }
             return counts
         }
         #expect(counts == [0, 3])
@@ -116,7 +116,7 @@ import Testing
             }
             var counts: [Int] = []
             for var search in searches {
-                if case .places(let places, _, _) = try await search.run() { counts.append(places.count) }
+                if case .places(let rowKeys, _, _) = try await search.run() { counts.append(rowKeys.count) }
             }
             return counts
         }

@@ -83,8 +83,8 @@ import Testing
             let lowercase = IndexTerms.range(start: [UInt8(ascii: "a")], end: [UInt8(ascii: "b")])
             var search = IndexCommand(index: index.id, terms: [lowercase], partitions: .all, placeLimit: 10)
             var count: Int?
-            if case .places(let places, isComplete: true, _) = try await table.searchIndex(search) {
-                count = places.count
+            if case .places(let rowKeys, isComplete: true, _) = try await table.searchIndex(search) {
+                count = rowKeys.count
             }
             #expect(count == 1)
             search.index = 7

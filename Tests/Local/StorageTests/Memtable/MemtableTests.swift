@@ -139,10 +139,10 @@ import Testing
                 let end = PartitionPosition(token: Token(high.token), isAfter: last % 2 == 0)
                 let command = ReadCommand(partitions: .range(start: start, end: end))
                 let seen: [[UInt8]] = try walk(memtable.makeCursor(command)).map(\.key)
-                let wanted: [[UInt8]] = keys.filter { key in
+                let expected: [[UInt8]] = keys.filter { key in
                     key.bytes.withUnsafeBytes { command.partitions.contains(Token(key.token), $0) }
                 }.map(\.bytes)
-                #expect(seen == wanted, "first \(first), last \(last)")
+                #expect(seen == expected, "first \(first), last \(last)")
             }
         }
     }

@@ -23,7 +23,7 @@ import Testing
     private struct Scan {
         var rows: [ModelRow] = []
         var largestBatch = 0
-        var isDamaged = false
+        var isCorrupt = false
     }
 
     private static func scan(_ path: String, _ disk: any Disk) async throws -> Scan {
@@ -46,7 +46,7 @@ import Testing
             }
         } catch {
             guard case .damaged = error else { throw error }
-            scan.isDamaged = true
+            scan.isCorrupt = true
             return scan
         }
     }
@@ -89,8 +89,8 @@ import Testing
             bytes[offset] ^= 0x10
             machine.disk.putFile(bytes, at: "/t/2.sst")
             let scan = try world.run { try await BatchScanTests.scan("/t/2.sst", disk) }
-            #expect(scan.isDamaged ? rows.starts(with: scan.rows) : scan.rows == rows, "byte \(offset)")
-            if scan.isDamaged { ends.insert(scan.rows.count) }
+            #expect(scan.isCorrupt ? rows.starts(with: scan.rows) : scan.rows == rows, "byte \(offset)")
+            if scan.isCorrupt { ends.insert(scan.rows.count) }
         }
         #expect(ends.count > 10, "scans end where the damage is")
     }

@@ -9,9 +9,9 @@ import Testing
 @Suite struct BlockScannerTests {
     private static func parts(of path: String, _ disk: any Disk) async throws -> [BlockScanner.Part] {
         let file: any DiskFile = try await disk.open(path, .readFromMedium)
-        var chain = BlockScanner(file, form: .newest)
+        var scanner = BlockScanner(file, format: .newest)
         var parts: [BlockScanner.Part] = []
-        while let part = try await chain.next() { parts.append(part) }
+        while let part = try await scanner.next() { parts.append(part) }
         await file.close()
         return parts
     }
@@ -73,12 +73,12 @@ import Testing
                 let parts: [BlockScanner.Part] = try world.run {
                     try await BlockScannerTests.parts(of: "/t/2.sst", disk)
                 }
-                let wanted: [BlockScanner.Part] = whole.map { part in
+                let expected: [BlockScanner.Part] = whole.map { part in
                     let location: BlockLocation = BlockScannerTests.location(part)
                     let isHit: Bool = offset >= location.offset && offset - location.offset < location.storedByteCount
                     return isHit ? .corrupt(location) : part
                 }
-                #expect(parts == wanted, "byte \(offset)")
+                #expect(parts == expected, "byte \(offset)")
             }
         }
     }

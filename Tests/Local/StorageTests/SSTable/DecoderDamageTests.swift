@@ -9,7 +9,7 @@ import Testing
 /// What stands behind a right checksum is not trusted either: decoders refuse what makes no sense, or return something.
 @Suite struct DecoderDamageTests {
     /// Bytes with some of them changed, and sometimes cut.
-    private static func damaged(_ intact: [UInt8], _ generator: inout SeededGenerator) -> [UInt8] {
+    private static func corrupted(_ intact: [UInt8], _ generator: inout SeededGenerator) -> [UInt8] {
         var bytes: [UInt8] = intact
         for _ in 0...generator.below(3) {
             bytes[generator.below(bytes.count)] = [0, 0x7F, 0xFF, UInt8(generator.below(256))][generator.below(4)]
@@ -29,17 +29,17 @@ import Testing
     }
 
     @Test(arguments: SSTableFormat.allCases)
-    func damagedStatisticsAreRefusedOrRead(form: SSTableFormat) throws {
+    func damagedStatisticsAreRefusedOrRead(format: SSTableFormat) throws {
         var statistics: SSTableStatistics = try DecoderDamageTests.statistics()
         var writer = ByteWriter()
-        if form == .first { statistics.write(to: &writer) } else { statistics.writePacked(to: &writer) }
+        if format == .first { statistics.write(to: &writer) } else { statistics.writePacked(to: &writer) }
         let intact: [UInt8] = writer.array()
         statistics.encodingVersion = intact[0]
         #expect(try SSTableStatistics(intact.span.bytes) == statistics)
         var generator = SeededGenerator(seed: 4)
         var refusedCount = 0
         for _ in 0..<5_000 {
-            let bytes: [UInt8] = DecoderDamageTests.damaged(intact, &generator)
+            let bytes: [UInt8] = DecoderDamageTests.corrupted(intact, &generator)
             do throws(DecodingError) { _ = try SSTableStatistics(bytes.span.bytes) } catch { refusedCount += 1 }
         }
         #expect(refusedCount > 1_000)
@@ -57,7 +57,7 @@ import Testing
         #expect(FilterParts(intact.span.bytes, fileByteCount: 500_000)?.count == 50)
         #expect(FilterParts(intact.span.bytes, fileByteCount: 400_000) == nil)
         for _ in 0..<5_000 {
-            let bytes: [UInt8] = DecoderDamageTests.damaged(intact, &generator)
+            let bytes: [UInt8] = DecoderDamageTests.corrupted(intact, &generator)
             guard let read = FilterParts(bytes.span.bytes, fileByteCount: 500_000) else { continue }
             let place: BlockLocation = read[read.index(of: generator.next())]
             #expect(place.offset >= 0 && place.offset + place.storedByteCount <= 500_000)
@@ -66,10 +66,10 @@ import Testing
 
     /// Footers are small enough to be tried whole, each with a checksum that is right.
     @Test(arguments: SSTableFormat.allCases)
-    func aFooterThatMakesNoSenseIsRefused(form: SSTableFormat) throws {
+    func aFooterThatMakesNoSenseIsRefused(format: SSTableFormat) throws {
         let part = BlockLocation(offset: 100, storedByteCount: 50)
         let footer = SSTableFooter(
-            form: form, dictionary: form == .first ? nil : part, dataRoot: part, deletionsRoot: nil, filter: part,
+            format: format, dictionary: format == .first ? nil : part, dataRoot: part, deletionsRoot: nil, filter: part,
             statistics: part, dataHeight: 1, deletionsHeight: 0)
         var writer = ByteWriter()
         footer.write(to: &writer, at: 1_000)

@@ -77,15 +77,15 @@ import Testing
             #expect(table.dictionary != nil)
             var bytes: [UInt8] = try #require(machine.disk.contents(of: "/t/1.sst"))
             let footer = try SSTableFooter([UInt8](bytes.suffix(SSTableFooter.largestByteCount)), endingAt: bytes.count)
-            let place: BlockLocation = try #require(footer.dictionary)
-            bytes[place.offset + place.storedByteCount / 2] ^= 4
+            let location: BlockLocation = try #require(footer.dictionary)
+            bytes[location.offset + location.storedByteCount / 2] ^= 4
             machine.disk.putFile(bytes, at: "/t/2.sst")
             do throws(StorageError) {
                 _ = try await SSTable.open(path: "/t/2.sst", disk: machine.host.disk)
                 Issue.record("the file opens")
             } catch {
-                let words = "\(error)"
-                #expect(words.contains("/t/2.sst") && words.contains("\(place.offset)"))
+                let message = "\(error)"
+                #expect(message.contains("/t/2.sst") && message.contains("\(location.offset)"))
             }
         }
     }

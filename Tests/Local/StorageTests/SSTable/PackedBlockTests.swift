@@ -68,9 +68,9 @@ import Testing
         for _ in 0..<2_000 {
             var bytes: [UInt8] = intact
             for _ in 0...generator.below(3) {
-                let place: Int =
+                let index: Int =
                     generator.oneIn(2) ? generator.below(min(60, bytes.count)) : generator.below(bytes.count)
-                bytes[place] = UInt8(generator.below(256))
+                bytes[index] = UInt8(generator.below(256))
             }
             if generator.oneIn(5) { bytes.removeLast(generator.below(bytes.count)) }
             guard let memory = bytes.withUnsafeBytes({ BlockUnpacker.unpack($0) }) else { continue }

@@ -61,7 +61,7 @@ import Testing
             }
             try await engine.flush()
             written.sort { $0.token < $1.token }
-            for (place, (token, number)) in written.enumerated() {
+            for (index, (token, number)) in written.enumerated() {
                 let key: [UInt8] = RangeStartTests.key(number)
                 let range = PartitionRange.range(start: .before(token, key), end: .after(token, key))
                 for slices in [[.everything], [ClusteringSlice.row([])]] as [[ClusteringSlice]] {
@@ -70,9 +70,9 @@ import Testing
                     #expect(found.keys == [key] && found.rows == 1, "\(number)")
                 }
                 let two = PartitionRange.range(
-                    start: .before(token, key), end: .after(written[min(place + 1, 1_499)].token))
+                    start: .before(token, key), end: .after(written[min(index + 1, 1_499)].token))
                 let found = try await RangeStartTests.read(table, ReadCommand(partitions: two))
-                #expect(found.rows == min(2, 1_500 - place), "\(number)")
+                #expect(found.rows == min(2, 1_500 - index), "\(number)")
                 let nothing = PartitionRange.range(start: .after(token, key), end: .after(token))
                 #expect(try await RangeStartTests.read(table, ReadCommand(partitions: nothing)).rows == 0, "\(number)")
             }

@@ -65,8 +65,8 @@ import Testing
         let known: [(value: Double, logarithm: Double)] = [
             (1, 0), (2.718281828459045, 1), (10, 2.302585092994046), (0.5, -0.6931471805599453),
         ]
-        for (value, wanted) in known {
-            #expect(abs(naturalLogarithm(value) - wanted) < 1e-10)
+        for (value, expected) in known {
+            #expect(abs(naturalLogarithm(value) - expected) < 1e-10)
         }
     }
 

@@ -22,8 +22,8 @@ import Testing
     private func segment(_ texts: [[UInt8]]) -> MemorySegment {
         let segment = MemorySegment(analyzers.index, hasOverwrites: false)
         for (number, text) in texts.enumerated() {
-            let place = IndexedRowKey(token: Token(Int64(number)), key: [1], clustering: []).bytes
-            text.withUnsafeBytes { text in place.withUnsafeBytes { segment.add(text, at: $0) } }
+            let rowKey = IndexedRowKey(token: Token(Int64(number)), key: [1], clustering: []).bytes
+            text.withUnsafeBytes { text in rowKey.withUnsafeBytes { segment.add(text, at: $0) } }
         }
         return segment
     }

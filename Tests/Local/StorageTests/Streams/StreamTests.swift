@@ -198,17 +198,17 @@ import Testing
             let capture = try #require(
                 try await source.engine.capture(table: EngineChange.table, ranges: .all, wholeByteCount: 0))
             let file: CapturedFile = try #require(capture.files.first)
-            for place in stride(from: 0, to: file.byteCount, by: max(1, file.byteCount / 60)) {
+            for corruptOffset in stride(from: 0, to: file.byteCount, by: max(1, file.byteCount / 60)) {
                 var offset = 0
                 do {
                     // The checksum is that of the damaged bytes: the source's disk has them so.
                     try await test.bring(file, 0, into: ingest) { bytes in
                         var bytes: [UInt8] = bytes
-                        if (offset..<(offset + bytes.count)).contains(place) { bytes[place - offset] ^= 0x10 }
+                        if (offset..<(offset + bytes.count)).contains(corruptOffset) { bytes[corruptOffset - offset] ^= 0x10 }
                         offset += bytes.count
                         return bytes
                     }
-                    Issue.record("byte \(place) of \(file.byteCount) was changed, and nobody has noticed")
+                    Issue.record("byte \(corruptOffset) of \(file.byteCount) was changed, and nobody has noticed")
                 } catch StorageError.damaged {}
             }
             await ingest.abort()

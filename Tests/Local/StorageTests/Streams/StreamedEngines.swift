@@ -157,18 +157,18 @@ final class StreamedEngines: @unchecked Sendable {
         let offer = OfferedFile(
             number: number, byteCount: file.byteCount, rowCount: file.rowCount, tokens: file.tokens,
             fingerprint: file.fingerprint)
-        let taken: FileIngest = try await ingest.beginFile(offer)
+        let fileIngest: FileIngest = try await ingest.beginFile(offer)
         do {
             var sum: UInt32 = 0
-            while taken.byteCount < file.byteCount {
-                let count: Int = min(1 + generator.below(5_000), file.byteCount - taken.byteCount)
-                let bytes: [UInt8] = damage(try await file.table.readBytes(count, at: taken.byteCount))
+            while fileIngest.byteCount < file.byteCount {
+                let count: Int = min(1 + generator.below(5_000), file.byteCount - fileIngest.byteCount)
+                let bytes: [UInt8] = damage(try await file.table.readBytes(count, at: fileIngest.byteCount))
                 sum = Checksum.crc32c(bytes.span.bytes, seed: sum)
-                try await taken.add(bytes)
+                try await fileIngest.add(bytes)
             }
-            try await taken.finish(checksum: sum)
+            try await fileIngest.finish(checksum: sum)
         } catch {
-            await taken.abort()
+            await fileIngest.abort()
             throw error
         }
     }
@@ -179,9 +179,9 @@ final class StreamedEngines: @unchecked Sendable {
         let found: [[UInt8]: [String]] = try await test.visible(now: now)
         for key in StreamedEngines.keys {
             let isWanted: Bool = ranges.contains(Token(ofKey: key.span.bytes))
-            let wanted: [String] = isWanted ? model.visible(key, now: now) : []
-            if found[key] ?? [] != wanted {
-                throw EngineMismatch("seed \(seed), \(when), \(key)\n found \(found[key] ?? [])\nwanted \(wanted)")
+            let expected: [String] = isWanted ? model.visible(key, now: now) : []
+            if found[key] ?? [] != expected {
+                throw EngineMismatch("seed \(seed), \(when), \(key)\n found \(found[key] ?? [])\nwanted \(expected)")
             }
         }
     }

@@ -53,7 +53,7 @@ extension Memtable {
 extension TableStore {
     /// Whether the memtable is large enough that cache misses cost more than prefetching.
     public var isWorthExpecting: Bool {
-        memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.expectingByteCount
+        memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.prefetchByteCount
     }
 
     /// Prefetches partitions that are about to be read or written. Hot.

@@ -21,13 +21,13 @@ extension TableStore {
     }
 
     var compactionContext: CompactionContext {
-        var scene = CompactionContext()
-        scene.nowSeconds = shard.maintenance.compactor.expirySeconds
-        scene.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
-        scene.shardCount = shard.shardCount
-        scene.isQuiet = shard.maintenance.scheduler.isQuiet
-        if let mean = counters.meanFlushByteCount { scene.flushByteCount = max(scene.flushByteCount, mean) }
-        return scene
+        var context = CompactionContext()
+        context.nowSeconds = shard.maintenance.compactor.expirySeconds
+        context.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
+        context.shardCount = shard.shardCount
+        context.isQuiet = shard.maintenance.scheduler.isQuiet
+        if let mean = counters.meanFlushByteCount { context.flushByteCount = max(context.flushByteCount, mean) }
+        return context
     }
 
     /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
@@ -35,7 +35,7 @@ extension TableStore {
         if let known = compaction.cachedRequests { return known }
         var requests: [CompactionRequest] = []
         let free: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
-        func wish(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
+        func addRequest(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
             requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
@@ -47,17 +47,17 @@ extension TableStore {
                 requests.append(
                     CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
             }
-            for file in free where file.table.toleratedCorruption != nil { wish(.rewrite, [file]) }
+            for file in free where file.table.toleratedCorruption != nil { addRequest(.rewrite, [file]) }
             let rest: [LiveSSTable] = free.filter { file in
                 file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
             for plan in compaction.strategy.plans(rest.map { candidate($0) }, compactionContext) {
-                wish(.merge, rest.filter { plan.generations.contains($0.generation) })
+                addRequest(.compact, rest.filter { plan.generations.contains($0.generation) })
             }
-            if requests.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { wish(kind, files) }
+            if requests.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { addRequest(kind, files) }
         }
         if requests.isEmpty, rangeState.owned != nil {
-            for file in free where rangeState.cleanupCandidates.contains(file.generation) { wish(.clean, [file]) }
+            for file in free where rangeState.cleanupCandidates.contains(file.generation) { addRequest(.clean, [file]) }
         }
         compaction.cachedRequests = requests
         return requests
@@ -74,7 +74,7 @@ extension TableStore {
         }
         for group in textIndexes.flatMap(\.duplicates.groups) {
             let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
-            if members.count == group.count { return (.merge, members) }
+            if members.count == group.count { return (.compact, members) }
         }
         return textIndexes.contains { $0.duplicates.needsCheck(at: files, $0) } ? (.findCopies, files) : nil
     }
@@ -106,9 +106,9 @@ extension TableStore {
         }
         while !expired.isEmpty {
             let gone: Set<UInt64> = Set(expired.map(\.generation))
-            let harmless: [LiveSSTable] = expired.filter { !mayShadow($0, ifGone: gone) }
-            if harmless.count == expired.count { break }
-            expired = harmless
+            let droppable: [LiveSSTable] = expired.filter { !mayShadow($0, ifGone: gone) }
+            if droppable.count == expired.count { break }
+            expired = droppable
         }
         return expired
     }
@@ -141,9 +141,9 @@ extension TableStore {
     /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
     var pendingCompactionDepth: Int {
         guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
-        var unmerged: Set<UInt64> = compaction.claimed
-        for request in compactionRequests where request.kind == .merge { unmerged.formUnion(request.generations) }
-        return OverlapSet.depth(sstables.filter { unmerged.contains($0.generation) }.map(\.entry.tokens))
+        var pending: Set<UInt64> = compaction.claimed
+        for request in compactionRequests where request.kind == .compact { pending.formUnion(request.generations) }
+        return OverlapSet.depth(sstables.filter { pending.contains($0.generation) }.map(\.entry.tokens))
     }
 
     /// The maximum number of SSTables that a read of one token has to consult.
