@@ -28,8 +28,8 @@ package struct CassandraSSTable: Sendable {
         guard let name = CassandraFileName(String(path.dropFirst(folder.count))), name.isData else {
             throw .unsupported(path: path, what: "its name is not that of a data file, such as nb-1-big-Data.db.")
         }
-        guard let form = name.encoding else {
-            let way: String =
+        guard let format = name.encoding else {
+            let advice: String =
                 name.version > (name.format == "bti" ? "da" : "oa")
                 ? "The format is too new: have Cassandra write the older format (storage_compatibility_mode)."
                 : name.format == "big" && name.version < "ma"
@@ -38,7 +38,7 @@ package struct CassandraSSTable: Sendable {
                 path: path,
                 what:
                     "its format is \(name.version)-\(name.format), and only the formats of Cassandra 3.0 to 5.0 are supported. "
-                    + way)
+                    + advice)
         }
         let statisticsPath: String = folder + name.sibling("Statistics.db")
         guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: statisticsPath) }) != nil else {
@@ -47,7 +47,7 @@ package struct CassandraSSTable: Sendable {
         }
         let bytes: [UInt8] = try await CassandraSSTable.readFile(statisticsPath, disk)
         do throws(DecodingError) {
-            (self.statistics, self.header) = try StatisticsFile.parse(bytes, form)
+            (self.statistics, self.header) = try StatisticsFile.parse(bytes, format)
         } catch { throw CassandraFileError(error, path: statisticsPath, from: 0, .file) }
         self.path = path
         self.name = name
@@ -151,8 +151,8 @@ package final class CassandraReader {
                     return nil
                 }
             } catch {
-                guard case .truncated(_, let wanted) = error else { throw corruptionError(error) }
-                missing = max(1, wanted)
+                guard case .truncated(_, let missingByteCount) = error else { throw corruptionError(error) }
+                missing = max(1, missingByteCount)
                 let left: Int = byteCount - windowStart - window.count
                 guard missing <= min(left, CassandraReader.largestItemByteCount) else { throw corruptionError(error) }
             }
@@ -182,8 +182,8 @@ package final class CassandraReader {
         window.removeSubrange(0..<position)
         windowStart += position
         position = 0
-        let wanted: Int = window.count + byteCount
-        while window.count < wanted {
+        let targetByteCount: Int = window.count + byteCount
+        while window.count < targetByteCount {
             guard let block = try await blocks.next() else {
                 throw .corrupt(
                     path: blocks.path, offset: windowStart + window.count, part: .contents,

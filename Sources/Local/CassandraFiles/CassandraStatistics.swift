@@ -19,21 +19,21 @@ package struct CassandraStatistics: Sendable, Equatable {
 
     private static let largestHistogram = 1_000_000
 
-    init(_ reader: inout ByteReader, _ form: CassandraFormat) throws(DecodingError) {
+    init(_ reader: inout ByteReader, _ format: CassandraFormat) throws(DecodingError) {
         self.partitionCount = try CassandraStatistics.skipHistogram(&reader)
         _ = try CassandraStatistics.skipHistogram(&reader)
         try reader.skip(12)  // the commit log position
         self.minimumTimestamp = try reader.readInt64()
         self.maximumTimestamp = try reader.readInt64()
-        self.minimumDeletionSeconds = form.seconds(try reader.readUInt32())
-        self.maximumDeletionSeconds = form.seconds(try reader.readUInt32())
+        self.minimumDeletionSeconds = format.seconds(try reader.readUInt32())
+        self.maximumDeletionSeconds = format.seconds(try reader.readUInt32())
         self.minimumTTL = Int64(try reader.readInt32())
         self.maximumTTL = Int64(try reader.readInt32())
         self.compressionRatio = Double(bitPattern: try reader.readUInt64())
         // The tombstone drop time histogram: a size limit, a count, and that many pairs.
         _ = try reader.readInt32()
         let pairCount: Int = try CassandraStatistics.count(&reader)
-        try reader.skip(pairCount * (form.hasUnsignedSeconds ? 12 : 16))
+        try reader.skip(pairCount * (format.hasUnsignedSeconds ? 12 : 16))
         self.level = Int(try reader.readInt32())
         self.repairedAt = try reader.readInt64()
     }
@@ -70,14 +70,14 @@ enum StatisticsFile {
     private static let largestCount = 64
 
     static func parse(
-        _ bytes: [UInt8], _ form: CassandraFormat
+        _ bytes: [UInt8], _ format: CassandraFormat
     ) throws(DecodingError) -> (CassandraStatistics, SerializationHeader) {
         var reader = ByteReader(bytes.span.bytes)
         let count = Int(try reader.readInt32())
         guard (0...largestCount).contains(count) else {
             throw .invalid(offset: 0, what: "a table of contents with an invalid size")
         }
-        let isChecked: Bool = form.hasStatisticsChecksums
+        let isChecked: Bool = format.hasStatisticsChecksums
         let sizeChecksum: UInt32 = isChecked ? try check(&reader, bytes, from: 0, seed: 0) : 0
         let start: Int = reader.offset
         var offsets: [(kind: Int32, offset: Int)] = []
@@ -87,8 +87,8 @@ enum StatisticsFile {
         offsets.sort { $0.offset < $1.offset }
         var statistics: CassandraStatistics?
         var header: SerializationHeader?
-        for (place, entry) in offsets.enumerated() {
-            let next: Int = place + 1 < count ? offsets[place + 1].offset : bytes.count
+        for (index, entry) in offsets.enumerated() {
+            let next: Int = index + 1 < count ? offsets[index + 1].offset : bytes.count
             let end: Int = isChecked ? next - 4 : next
             guard entry.offset >= reader.offset, end >= entry.offset, next <= bytes.count else {
                 throw .invalid(offset: start, what: "a component outside of the file")
@@ -97,8 +97,8 @@ enum StatisticsFile {
             if isChecked { _ = try check(&reader, bytes, from: entry.offset, seed: 0) }
             var component = ByteReader(bytes.span.bytes.extracting(entry.offset..<end))
             do throws(DecodingError) {
-                if entry.kind == statsKind { statistics = try CassandraStatistics(&component, form) }
-                if entry.kind == headerKind { header = try SerializationHeader(&component, form) }
+                if entry.kind == statsKind { statistics = try CassandraStatistics(&component, format) }
+                if entry.kind == headerKind { header = try SerializationHeader(&component, format) }
             } catch { throw error.moved(by: entry.offset) }
         }
         guard let statistics, let header else {

@@ -73,7 +73,7 @@ struct ChunkIndex: Sendable {
     private static let largestChunkByteCount = 256 << 20
 
     /// - Throws: `.truncated` if more of the file is needed.
-    init(_ bytes: RawSpan, _ form: CassandraFormat, unknown: inout String?) throws(DecodingError) {
+    init(_ bytes: RawSpan, _ format: CassandraFormat, unknown: inout String?) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let name: String = try ChunkIndex.text(&reader)
         for _ in 0..<max(0, try reader.readInt32()) {
@@ -82,7 +82,7 @@ struct ChunkIndex: Sendable {
         }
         let start: Int = reader.offset
         let chunk = Int(try reader.readInt32())
-        self.largestCompressedByteCount = form.hasLargestCompressedLength ? Int(try reader.readInt32()) : .max
+        self.largestCompressedByteCount = format.hasLargestCompressedLength ? Int(try reader.readInt32()) : .max
         let content = Int(try reader.readInt64())
         self.offsetCount = Int(try reader.readInt32())
         guard (1...ChunkIndex.largestChunkByteCount).contains(chunk), (0...(Int.max / 2)).contains(content),

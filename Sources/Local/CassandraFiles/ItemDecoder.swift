@@ -246,11 +246,11 @@ struct ItemDecoder: Sendable {
         let namesPresent: Bool = count - missing < count / 2
         var named: [Int] = []
         for _ in 0..<(namesPresent ? count - missing : missing) {
-            let place: Int = try reader.readLength()
-            guard place < count, place > named.last ?? -1 else {
+            let columnIndex: Int = try reader.readLength()
+            guard columnIndex < count, columnIndex > named.last ?? -1 else {
                 throw .invalid(offset: start, what: "an invalid column")
             }
-            named.append(place)
+            named.append(columnIndex)
         }
         if namesPresent { return named }
         let left: Set<Int> = Set(named)

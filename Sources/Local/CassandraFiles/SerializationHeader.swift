@@ -39,8 +39,8 @@ package struct SerializationHeader: Sendable {
     /// 2015-09-22, the epoch of the header's own values (`EncodingStats` in Cassandra).
     private static let epochSeconds: Int64 = 1_442_880_000
 
-    init(_ reader: inout ByteReader, _ form: CassandraFormat) throws(DecodingError) {
-        self.format = form
+    init(_ reader: inout ByteReader, _ format: CassandraFormat) throws(DecodingError) {
+        self.format = format
         let epochMicroseconds: Int64 = SerializationHeader.epochSeconds * 1_000_000
         self.minimumTimestamp = epochMicroseconds &+ Int64(bitPattern: try reader.readUnsignedVint())
         let seconds = Int32(truncatingIfNeeded: try reader.readUnsignedVint())
@@ -64,7 +64,7 @@ package struct SerializationHeader: Sendable {
         self.statics = try SerializationHeader.columns(&reader)
         self.regulars = try SerializationHeader.columns(&reader)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes after the columns") }
-        if form.isCassandra3 { sortColumns() }
+        if format.isCassandra3 { sortColumns() }
     }
 
     /// Moves multi-cell columns to the end, because ScyllaDB may list them among the others.

@@ -6,8 +6,8 @@ package import Primitives
 /// It is a pure value, created once per SSTable and table.
 package struct TableTranslation: Sendable {
     package let table: TableDefinition
-    private let keyForms: [ByteComparableEncoding]
-    private let clusteringForms: [(form: ByteComparableEncoding, isDescending: Bool)]
+    private let keyEncodings: [ByteComparableEncoding]
+    private let clusteringEncodings: [(form: ByteComparableEncoding, isDescending: Bool)]
     private let statics: [ColumnTarget]
     private let regulars: [ColumnTarget]
     /// Compact tables without clustering columns store their single row as static columns.
@@ -29,8 +29,8 @@ package struct TableTranslation: Sendable {
         _ table: TableDefinition, from header: SerializationHeader, droppedAt: [String: Int64] = [:]
     ) throws(InvalidValue) {
         self.table = table
-        self.keyForms = table.partitionKey.map { ByteComparableEncoding($0.type) }
-        self.clusteringForms = table.clustering.map { (ByteComparableEncoding($0.type), $0.isDescending) }
+        self.keyEncodings = table.partitionKey.map { ByteComparableEncoding($0.type) }
+        self.clusteringEncodings = table.clustering.map { (ByteComparableEncoding($0.type), $0.isDescending) }
         self.unsignedTimePositions = header.unsignedTimePositions
         self.isCassandra3 = header.format.isCassandra3
         guard !header.regulars.contains(where: { $0.name.isEmpty && $0.type.isCollection }) else {
@@ -66,11 +66,11 @@ package struct TableTranslation: Sendable {
 
     private static func target(
         of column: SerializationHeader.Column, among own: [ColumnDefinition], _ table: TableDefinition,
-        _ form: CassandraFormat, droppedAt: Int64?
+        _ format: CassandraFormat, droppedAt: Int64?
     ) throws(InvalidValue) -> ColumnTarget {
         if column.isUnused { return ColumnTarget(.dropped) }
         if let match = own.first(where: { $0.name == column.name }) {
-            if match.type.isCompatible(column.type) || form.isCassandra3 && match.type.canBeAltered(from: column.type) {
+            if match.type.isCompatible(column.type) || format.isCassandra3 && match.type.canBeAltered(from: column.type) {
                 return ColumnTarget(match, droppedAt: droppedAt ?? .min)
             }
             guard droppedAt != nil else {
@@ -133,13 +133,13 @@ package struct TableTranslation: Sendable {
 
     /// Returns the partition key with its sets and maps sorted, as Martlet's lookups expect.
     package func partitionKey(_ key: [UInt8]) throws(InvalidValue) -> [UInt8] {
-        guard keyForms.contains(where: \.hasUnorderedParts) else { return key }
-        if keyForms.count == 1 { return try ColumnTarget.normalized(key.span.bytes, keyForms[0]) ?? key }
-        guard let parts = try? PartitionKey.components(of: key.span.bytes, count: keyForms.count) else {
+        guard keyEncodings.contains(where: \.hasUnorderedParts) else { return key }
+        if keyEncodings.count == 1 { return try ColumnTarget.normalized(key.span.bytes, keyEncodings[0]) ?? key }
+        guard let parts = try? PartitionKey.components(of: key.span.bytes, count: keyEncodings.count) else {
             throw InvalidValue("a partition key that is invalid for the table")
         }
         var writer = ByteWriter(capacity: key.count)
-        for (part, form) in zip(parts, keyForms) {
+        for (part, form) in zip(parts, keyEncodings) {
             let own: [UInt8] = try ColumnTarget.normalized(part.span.bytes, form) ?? part
             PartitionKey.appendComponent(own.span.bytes, to: &writer)
         }
@@ -154,7 +154,7 @@ package struct TableTranslation: Sendable {
             throw UnsupportedContents("a DateType clustering key before 1970, whose order differs from Cassandra's")
         }
         var writer = ByteWriter(capacity: 32)
-        for (value, column) in zip(values, clusteringForms) {
+        for (value, column) in zip(values, clusteringEncodings) {
             guard let value else {
                 // Cassandra requires the first clustering column, and `ranges` relies on that.
                 if column.isDescending, writer.count == 0 {
@@ -203,7 +203,7 @@ package struct TableTranslation: Sendable {
     private func movedRows(at bound: CassandraMarker.Bound) throws -> [[UInt8]] {
         var edges: [[UInt8]] = []
         for position in bound.clustering.indices.dropFirst()
-        where clusteringForms[position].isDescending && !sortsNullFirst {
+        where clusteringEncodings[position].isDescending && !sortsNullFirst {
             let values: [[UInt8]?] = Array(bound.clustering[..<position])
             let (prefix, null): ([UInt8], [UInt8]) = (try clustering(values), try clustering(values + [nil]))
             edges += bound.clustering[position] == nil ? [prefix, null] : [null, ClusteringBound.after(prefix)]
@@ -255,7 +255,7 @@ package struct TableTranslation: Sendable {
             if cell.kind == .live, let mismatch = target.mismatch { throw mismatch }
             try output.add(cell, of: row, target)
         }
-        if !row.isStatic { output.keepDecimals(of: row.clustering, clusteringForms.map(\.form)) }
+        if !row.isStatic { output.keepDecimals(of: row.clustering, clusteringEncodings.map(\.form)) }
         return try output.write(to: &writer)
     }
 }
