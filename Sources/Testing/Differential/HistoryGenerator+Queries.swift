@@ -12,12 +12,12 @@ extension HistoryGenerator {
             return query
         case 11 where !recentRows.isEmpty:
             query.relations = pools.pick(recentRows)
-            query.selectors = pools.some(of: table.regulars, most: 3).map(ModelSelector.column)
+            query.selectors = pools.some(of: table.regulars, atMost: 3).map(ModelSelector.column)
             return query
         case 0..<2:
             // The single-row read, which has the most fast paths.
             query.relations = equalities(table.partitionKey + table.clustering, allowsIn: false)
-            query.selectors = pools.some(of: table.columns, most: 2).map(ModelSelector.column)
+            query.selectors = pools.some(of: table.columns, atMost: 2).map(ModelSelector.column)
             return query
         case 2..<6:
             query.relations = equalities(table.partitionKey, allowsIn: true)
@@ -45,7 +45,7 @@ extension HistoryGenerator {
             .token(key, pools.pick([.greater, .atLeast]), tokens[0]),
             .token(key, pools.pick([.less, .atMost]), tokens[1]),
         ]
-        return pools.some(of: bounds, most: 2)
+        return pools.some(of: bounds, atMost: 2)
     }
 
     private mutating func restrictRows(_ query: inout ModelQuery) {
@@ -61,7 +61,7 @@ extension HistoryGenerator {
         if isScan, table.partitionKey.count > 1 { candidates.append(pools.pick(table.partitionKey)) }
         guard namesPartitions ? pools.random.oneIn(4) : !pools.random.oneIn(3) else { return }
         var filtered: [ModelColumn] = []
-        for column in pools.some(of: candidates, most: pools.pick([1, 1, 3])) where !filtered.contains(column) {
+        for column in pools.some(of: candidates, atMost: pools.pick([1, 1, 3])) where !filtered.contains(column) {
             // After a range, Cassandra rejects a relation on a later clustering column.
             if column.isClustering, filtered.contains(where: \.isClustering) { continue }
             filtered.append(column)
@@ -75,14 +75,14 @@ extension HistoryGenerator {
         if shape == 0 || shape == 1 {
             let scalars: [ModelColumn] = table.columns.filter(\.type.isScalar)
             query.selectors = [.count(nil)]
-            for column in pools.some(of: scalars, most: 2) {
+            for column in pools.some(of: scalars, atMost: 2) {
                 query.selectors.append(pools.pick([.count(column), .minimum(column), .maximum(column)]))
             }
             guard shape == 1 else { return }
             query.groups = table.partitionKey + table.clustering.prefix(pools.random.below(table.clustering.count + 1))
-            query.selectors += pools.some(of: table.columns, most: 2).map(ModelSelector.column)
+            query.selectors += pools.some(of: table.columns, atMost: 2).map(ModelSelector.column)
         } else if shape < 7 {
-            query.selectors = pools.some(of: table.columns, most: 4).map { selector(of: $0) }
+            query.selectors = pools.some(of: table.columns, atMost: 4).map { selector(of: $0) }
         }
         if pools.random.oneIn(5) { query.perPartitionLimit = pools.pick([1, 2, 5]) }
     }
@@ -91,6 +91,6 @@ extension HistoryGenerator {
         guard !column.isKey, !hasCounters, pools.random.oneIn(4) else { return .column(column) }
         if case .map(let key, _) = column.type { return .element(column, key: pools.part(key)) }
         guard !column.type.isMultiCell else { return .column(column) }
-        return givesTimestamps && pools.random.oneIn(2) ? .writeTime(column) : .timeToLive(column)
+        return usesExplicitTimestamps && pools.random.oneIn(2) ? .writeTime(column) : .timeToLive(column)
     }
 }

@@ -31,12 +31,12 @@ extension HistoryGenerator {
         query.allowsFiltering = !query.relations.isEmpty
         let isRanked: Bool = pools.random.oneIn(2)
         for _ in 0..<pools.pick(isRanked ? [0, 0, 1] : [1, 1, 2]) {
-            let sought: ModelValue = text(termCount: pools.pick([0, 1, 1, 1, 2, 2, 2, 3]))
-            query.relations.append(.search(column, pools.pick(ModelSearch.allCases), sought))
+            let searchText: ModelValue = text(termCount: pools.pick([0, 1, 1, 1, 2, 2, 2, 3]))
+            query.relations.append(.search(column, pools.pick(ModelSearch.allCases), searchText))
         }
         if isRanked { query.ranking = (column, .text(Array(pools.pick(HistoryGenerator.words).utf8))) }
         if isRanked || pools.random.oneIn(3) { query.limit = pools.pick([1, 2, 3, 7, 30]) }
-        if pools.random.oneIn(2) { query.selectors = pools.some(of: table.columns, most: 3).map(ModelSelector.column) }
+        if pools.random.oneIn(2) { query.selectors = pools.some(of: table.columns, atMost: 3).map(ModelSelector.column) }
         return query
     }
 

@@ -4,18 +4,18 @@ import ReferenceModel
 extension HistoryGenerator {
     mutating func write() -> ModelStatement {
         // Use one TTL per batch: which of two expiring cells wins a tie depends on when they are compacted.
-        let lifetime: Int? = !hasCounters && pools.random.oneIn(lifetimeRarity) ? pools.random.below(4) : nil
+        let lifetime: Int? = !hasCounters && pools.random.oneIn(ttlOneIn) ? pools.random.below(4) : nil
         if pools.random.oneIn(8) {
             let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in plainWrite(lifetime, inBatch: true)
             }
             return .batch(writes, kind: hasCounters ? "COUNTER BATCH" : pools.pick(["BATCH", "UNLOGGED BATCH"]))
         }
-        if !givesTimestamps, !hasCounters, pools.random.oneIn(8) { return .write(conditionalWrite(lifetime)) }
+        if !usesExplicitTimestamps, !hasCounters, pools.random.oneIn(8) { return .write(conditionalWrite(lifetime)) }
         return .write(plainWrite(lifetime, inBatch: false))
     }
 
     private mutating func plainWrite(_ lifetime: Int?, inBatch: Bool) -> ModelWrite {
-        var verb: ModelWrite.Verb = pools.random.oneIn(deletionRarity) ? .delete : pools.pick([.insert, .update])
+        var verb: ModelWrite.Verb = pools.random.oneIn(deletionOneIn) ? .delete : pools.pick([.insert, .update])
         if hasCounters { verb = .update }
         var write: ModelWrite = ModelWrite(verb, key: equalities(table.partitionKey, allowsIn: verb != .insert))
         if verb != .delete { write.lifetime = lifetime }
@@ -27,7 +27,7 @@ extension HistoryGenerator {
             }
             return write
         }
-        var columns: [ModelColumn] = pools.some(of: table.regulars + table.statics, most: 4)
+        var columns: [ModelColumn] = pools.some(of: table.regulars + table.statics, atMost: 4)
         if verb == .insert {
             columns = pools.pick([columns, Array(columns.prefix(1)), table.regulars, table.regulars, []])
         }
@@ -44,7 +44,7 @@ extension HistoryGenerator {
         if write.key.count == table.partitionKey.count + table.clustering.count {
             recentRows = recentRows.suffix(7) + [write.key]
         }
-        write.changes = columns.map { ($0, change(of: $0, by: verb, mayRead: !inBatch && !givesTimestamps)) }
+        write.changes = columns.map { ($0, change(of: $0, by: verb, mayRead: !inBatch && !usesExplicitTimestamps)) }
         return write
     }
 
@@ -61,13 +61,13 @@ extension HistoryGenerator {
         }
         guard verb != .delete else { return write }
         write.lifetime = lifetime
-        write.changes = pools.some(of: table.regulars, most: 3).map { ($0, change(of: $0, by: verb, mayRead: true)) }
+        write.changes = pools.some(of: table.regulars, atMost: 3).map { ($0, change(of: $0, by: verb, mayRead: true)) }
         return write
     }
 
     /// Timestamps are often old and often equal, but an expiring write gets a unique one.
     private mutating func timestamp(expires: Bool) -> Int64? {
-        guard givesTimestamps else { return nil }
+        guard usesExplicitTimestamps else { return nil }
         writeCount += 1
         let step: Int = 1 + writeCount / 6
         let slot: Int = pools.random.oneIn(4) ? 1 + pools.random.below(step) : step

@@ -29,12 +29,12 @@ struct HistoryGenerator {
     private(set) var table: ModelTable = ModelTable(columns: [])
     /// If true, clients supply timestamps, out of order and with ties. If false, the server assigns them, and writes
     /// may be conditional.
-    let givesTimestamps: Bool
+    let usesExplicitTimestamps: Bool
     let hasCounters: Bool
     /// One in this many writes has a TTL.
-    let lifetimeRarity: Int
+    let ttlOneIn: Int
     /// One in this many writes is a DELETE.
-    let deletionRarity: Int
+    let deletionOneIn: Int
     private(set) var defaultLifetime: Int = 0
     var writeCount: Int = 0
     /// The keys of the most recent single-row writes.
@@ -51,9 +51,9 @@ struct HistoryGenerator {
         self.hasViews = hasViews
         var pools: ValuePools = ValuePools(SeededGenerator(seed: seed))
         self.hasCounters = pools.random.oneIn(12) && !hasViews && !hasSearch
-        self.givesTimestamps = !hasCounters && pools.random.oneIn(2)
-        self.lifetimeRarity = pools.pick([2, 5, 1_000])
-        self.deletionRarity = pools.pick([3, 6, 25])
+        self.usesExplicitTimestamps = !hasCounters && pools.random.oneIn(2)
+        self.ttlOneIn = pools.pick([2, 5, 1_000])
+        self.deletionOneIn = pools.pick([3, 6, 25])
         self.pools = pools
     }
 
@@ -78,7 +78,7 @@ struct HistoryGenerator {
                 events.append(.period)
             }
             if pools.random.oneIn(5), let change = schemaChange() { events.append(.statement(change)) }
-            if givesTimestamps, pools.random.oneIn(30) { events += dropAndAdd().map(History.Event.statement) }
+            if usesExplicitTimestamps, pools.random.oneIn(30) { events += dropAndAdd().map(History.Event.statement) }
             for _ in 0..<(1 + pools.random.below(20)) {
                 if let searched, !pools.random.oneIn(8) {
                     events.append(.statement(.select(search(in: searched))))
@@ -88,7 +88,7 @@ struct HistoryGenerator {
             }
         }
         return History(
-            table: first, hasRisingTimestamps: !givesTimestamps, hasViews: hasViews, searched: searched, events: events)
+            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searched: searched, events: events)
     }
 
     private mutating func viewQuery() -> ModelQuery {

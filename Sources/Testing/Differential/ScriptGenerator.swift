@@ -23,7 +23,7 @@ struct ScriptGenerator {
     /// The suffix of CREATE INDEX for each kind of index that the script uses.
     private let indexKinds: [String]
     /// One in this many steps is followed by maintenance.
-    private let maintenanceRarity: Int
+    private let maintenanceOneIn: Int
 
     init(_ history: History, seed: UInt64, allowsSwitches: Bool) {
         var pools: ValuePools = ValuePools(SeededGenerator(seed: seed))
@@ -41,7 +41,7 @@ struct ScriptGenerator {
             hasSmallLimits: !pools.random.oneIn(3) && allowsSwitches, table: history.table, tableOptions: options,
             hasViews: history.hasViews)
         self.indexKinds = pools.pick([[], [""], [" USING 'sai'"], [ScriptGenerator.sasi], ["", " USING 'sai'"]])
-        self.maintenanceRarity = pools.pick([8, 25, 25, 200])
+        self.maintenanceOneIn = pools.pick([8, 25, 25, 200])
         self.allowsSwitches = allowsSwitches
         self.pools = pools
         self.history = history
@@ -56,7 +56,7 @@ struct ScriptGenerator {
             case .period: script.steps.append(.period)
             case .statement(let statement): add(statement)
             }
-            if pools.random.oneIn(maintenanceRarity) { maintain() }
+            if pools.random.oneIn(maintenanceOneIn) { maintain() }
             if pools.random.oneIn(60) { addIndex() }
             if history.searched != nil, pools.random.oneIn(100) { createTextIndex() }
             if pools.random.oneIn(200), !indexes.isEmpty { dropIndexes(on: pools.pick(indexes).column) }

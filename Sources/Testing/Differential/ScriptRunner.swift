@@ -19,7 +19,7 @@ struct Disagreement: Sendable {
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class ScriptRunner: @unchecked Sendable {
     /// Long enough for the other nodes to notice that a node is down, or up again.
-    private static let gossipTime: Duration = .seconds(15)
+    private static let gossipDelay: Duration = .seconds(15)
     /// More pages than this mean that paging makes no progress.
     private static let pageLimit: Int = 5_000
 
@@ -114,7 +114,7 @@ final class ScriptRunner: @unchecked Sendable {
             try await recover()
             (downNode, isSettled) = (node, false)
             cluster.nodes[node].kill()
-            if script.nodeCount > 1 { try await cluster.clients.sleep(for: ScriptRunner.gossipTime) }
+            if script.nodeCount > 1 { try await cluster.clients.sleep(for: ScriptRunner.gossipDelay) }
         }
         return nil
     }
@@ -122,7 +122,7 @@ final class ScriptRunner: @unchecked Sendable {
     private func settleViews() async throws {
         guard script.hasViews, !isSettled else { return }
         try await recover()
-        try await cluster.clients.sleep(for: ScriptRunner.gossipTime)
+        try await cluster.clients.sleep(for: ScriptRunner.gossipDelay)
         isSettled = true
     }
 
@@ -136,7 +136,7 @@ final class ScriptRunner: @unchecked Sendable {
         downNode = nil
         connections[node] = nil
         try await cluster.nodes[node].restart()
-        if script.nodeCount > 1 { try await cluster.clients.sleep(for: ScriptRunner.gossipTime) }
+        if script.nodeCount > 1 { try await cluster.clients.sleep(for: ScriptRunner.gossipDelay) }
     }
 
     private func compare(_ statement: ModelStatement, _ route: Script.Route) async throws -> [String]? {
@@ -147,7 +147,7 @@ final class ScriptRunner: @unchecked Sendable {
         do {
             rows = try await send(statement, route)
         } catch let error as CQLError where isCausedByJump(error, of: statement) {
-            try await cluster.clients.sleep(for: ScriptRunner.gossipTime * 4)
+            try await cluster.clients.sleep(for: ScriptRunner.gossipDelay * 4)
             rows = try await send(statement, route)
         }
         if case .select = statement { queryCount += 1 }
@@ -244,9 +244,9 @@ final class ScriptRunner: @unchecked Sendable {
         throw PagingFailure.pagesDoNotEnd
     }
 
-    private func connection(to wanted: Int) async throws -> CQLConnection {
+    private func connection(to preferredNode: Int) async throws -> CQLConnection {
         if script.nodeCount == 1 { try await recover() }
-        let node: Int = wanted == downNode ? (wanted + 1) % script.nodeCount : wanted
+        let node: Int = preferredNode == downNode ? (preferredNode + 1) % script.nodeCount : preferredNode
         if let connection = connections[node] { return connection }
         let connection: CQLConnection = try await cluster.clients.connect(to: cluster.nodes[node])
         _ = try await connection.query("USE d")

@@ -12,10 +12,10 @@ struct ValuePools {
 
     mutating func pick<Choice>(_ choices: [Choice]) -> Choice { choices[random.below(choices.count)] }
 
-    /// Returns between 1 and `most` distinct choices, or none if `choices` is empty.
-    mutating func some<Choice>(of choices: [Choice], most: Int) -> [Choice] {
+    /// Returns between 1 and `atMost` distinct choices, or none if `choices` is empty.
+    mutating func some<Choice>(of choices: [Choice], atMost: Int) -> [Choice] {
         var rest: [Choice] = choices
-        return (0..<min(choices.count, 1 + random.below(most))).map { _ in rest.remove(at: random.below(rest.count)) }
+        return (0..<min(choices.count, 1 + random.below(atMost))).map { _ in rest.remove(at: random.below(rest.count)) }
     }
 
     /// Generates the values of a new column: at most `count` for the column or for each part of a collection.

@@ -12,21 +12,21 @@ package enum ModelSearch: String, Sendable, CaseIterable {
         """
 
     func holds(_ query: ModelValue, in text: ModelValue) -> Bool {
-        let (sought, words): ([String], [String]) = (ModelSearch.words(of: query), ModelSearch.words(of: text))
-        let wanted: [Int] = sought.indices.filter { !ModelSearch.stopWords.contains(sought[$0]) }
+        let (queryTerms, words): ([String], [String]) = (ModelSearch.words(of: query), ModelSearch.words(of: text))
+        let termIndexes: [Int] = queryTerms.indices.filter { !ModelSearch.stopWords.contains(queryTerms[$0]) }
         let terms: [String] = words.filter { !ModelSearch.stopWords.contains($0) }
         switch self {
-        case .all: return !wanted.isEmpty && wanted.allSatisfy { terms.contains(sought[$0]) }
-        case .any: return wanted.contains { terms.contains(sought[$0]) }
+        case .all: return !termIndexes.isEmpty && termIndexes.allSatisfy { terms.contains(queryTerms[$0]) }
+        case .any: return termIndexes.contains { terms.contains(queryTerms[$0]) }
         case .phrase:
-            guard let first = wanted.first else { return false }
+            guard let first = termIndexes.first else { return false }
             return words.indices.contains { (start: Int) in
-                wanted.allSatisfy { words.dropFirst(start + $0 - first).first == sought[$0] }
+                termIndexes.allSatisfy { words.dropFirst(start + $0 - first).first == queryTerms[$0] }
             }
         case .prefix:
-            guard let last = sought.indices.last else { return false }
-            return (wanted + [last]).allSatisfy { (index: Int) in
-                terms.contains { $0.utf8.starts(with: sought[index].utf8) }
+            guard let last = queryTerms.indices.last else { return false }
+            return (termIndexes + [last]).allSatisfy { (index: Int) in
+                terms.contains { $0.utf8.starts(with: queryTerms[index].utf8) }
             }
         }
     }

@@ -160,10 +160,10 @@ struct SimulateCommand: ParsableCommand {
     func run() throws {
         // Otherwise the order of sets and dictionaries, and therefore the trace, would differ between processes.
         CurrentProcess.restart(setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
-        if listPlants { return printPlants() }
-        if let plant { try switchOn(plant) }
+        if listPlants { return printInjectedBugs() }
+        if let plant { try enableBug(plant) }
         var hasFailed: Bool = ProcessResources.environmentVariable(SimulateCommand.failure) != nil
-        let count: UInt64 = min(seeds, SimulateCommand.seedsOfAProcess)
+        let count: UInt64 = min(seeds, SimulateCommand.seedsPerProcess)
         for current in seed..<(seed &+ count) {
             if differential {
                 var run: DifferentialRun = DifferentialRun(seed: current, usesSwitches: true)
@@ -204,7 +204,7 @@ struct SimulateCommand: ParsableCommand {
     }
 
     /// The number of seeds per process is limited, because the nodes' unfinished tasks leak when a world ends.
-    private static let seedsOfAProcess: UInt64 = 50
+    private static let seedsPerProcess: UInt64 = 50
     /// An environment variable that is set if a seed failed in an earlier process.
     private static let failure = "MARTLET_SIMULATION_FAILED"
 
@@ -228,13 +228,13 @@ struct SimulateCommand: ParsableCommand {
         throw ValidationError("The simulator could not be restarted at seed \(next).")
     }
 
-    private func printPlants() {
+    private func printInjectedBugs() {
         #if PLANTS
         for plant in InjectedBug.allCases { CurrentProcess.print("\(plant.rawValue)\t\(plant.summary)") }
         #endif
     }
 
-    private func switchOn(_ name: String) throws {
+    private func enableBug(_ name: String) throws {
         #if PLANTS
         guard let plant = InjectedBug(rawValue: name) else {
             throw ValidationError("There is no planted bug \(name). --list-plants lists them.")

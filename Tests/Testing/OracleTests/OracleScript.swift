@@ -60,7 +60,7 @@ private struct OracleDirectives {
     var events: [OracleEvent] = []
 
     /// - Returns: whether the directive is known and well formed.
-    mutating func take(_ name: String, _ value: String, isBeforeStatements: Bool) -> Bool {
+    mutating func apply(_ name: String, _ value: String, isBeforeStatements: Bool) -> Bool {
         let words: [String] = value.split(separator: " ", maxSplits: 1).map { String($0) }
         let node: Int? = Int(value).flatMap { (1...nodeCount).contains($0) ? $0 : nil }
         switch (name, node) {
@@ -126,7 +126,7 @@ struct OracleScript: Sendable {
             if line.hasPrefix("@") {
                 let parts: [Substring] = line.dropFirst().split(separator: " ", maxSplits: 1)
                 let value: String = parts.count > 1 ? String(parts[1]) : ""
-                guard directives.take(String(parts.first ?? ""), value, isBeforeStatements: statements.isEmpty) else {
+                guard directives.apply(String(parts.first ?? ""), value, isBeforeStatements: statements.isEmpty) else {
                     throw MalformedDirective(line: index, text: String(line))
                 }
             }

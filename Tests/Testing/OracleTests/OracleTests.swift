@@ -92,9 +92,9 @@ import Testing
     }
 
     private func report(_ words: String, at statement: OracleStatement, of script: OracleScript) {
-        let place = SourceLocation(
+        let location = SourceLocation(
             fileID: "Oracle/\(script.name).cqltest", filePath: script.path, line: statement.line, column: 1)
-        Issue.record("\(statement.text.prefix(500))\n\(words)", sourceLocation: place)
+        Issue.record("\(statement.text.prefix(500))\n\(words)", sourceLocation: location)
     }
 }
 
@@ -116,7 +116,7 @@ struct Difference: CustomStringConvertible {
     }
 }
 
-/// The statements of a script that are known to be answered differently and still have to be mended: `NAME.open` beside it.
+/// The statements of a script that have known, unfixed differences, listed in `NAME.open` beside it.
 ///
 /// The list can only become shorter. With `MARTLET_ORACLE_SHRINK=1` a run takes out what is right by now.
 struct OpenDifferences {

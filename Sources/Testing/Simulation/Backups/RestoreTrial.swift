@@ -61,7 +61,7 @@ struct RestoreTrial: Sendable {
     mutating func run(isCancelled: Bool = false) async throws {
         guard let id = try await session.submit(statement) else { return }
         if isCancelled {
-            await session.client.rest(500)
+            await session.client.sleep(500)
             _ = try await session.submit("CANCEL BACKUP JOB '\(id)'")
         }
         job = try await session.outcome(of: id) { [self] in try await probe() }
@@ -107,10 +107,10 @@ struct RestoreTrial: Sendable {
 
     private func check(_ index: Int, _ location: String, read: (String) async throws -> [Row]?) async throws {
         let (source, keyspace, name): (BackupWorkload.Table, String, String) = tables[index]
-        let began: Int64 = session.clock.wallMicroseconds
+        let started: Int64 = session.clock.wallMicroseconds
         guard let rows = try await read("SELECT \(source.columns) FROM \(keyspace).\(name)") else { return }
         let violation: Violation? = try workload.violation(
-            in: rows, of: source, point: point.microseconds, reading: began...session.clock.wallMicroseconds,
+            in: rows, of: source, point: point.microseconds, reading: started...session.clock.wallMicroseconds,
             subject: "\(keyspace).\(name) \(location)")
         if let violation { throw OperatorFailure(violation: violation) }
     }

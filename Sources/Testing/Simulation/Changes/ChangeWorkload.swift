@@ -71,7 +71,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         var text: String = writes.map(\.statement).joined(separator: "; ")
         if writes.count > 1 { text = "BEGIN \(client.generator.pick(["", "UNLOGGED "]))BATCH \(text); APPLY BATCH" }
         let node: Int = client.nextNode()
-        for write in writes { checker.writeBegan(write, at: clock.now) }
+        for write in writes { checker.writeStarted(write, at: clock.now) }
         let answer: Attempt<QueryResult> = await client.send(
             text, writes.flatMap(\.values), QueryOptions(consistency: .quorum), to: node, isPrepared: writes.count == 1)
         noteFaults()
@@ -179,5 +179,5 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         return [low, high]
     }
 
-    private func noteFaults() { checker.isCalm = cluster.faultTimeline.isCalm(from: 0, to: clock.nanoseconds) }
+    private func noteFaults() { checker.isFaultFree = cluster.faultTimeline.isFaultFree(from: 0, to: clock.nanoseconds) }
 }

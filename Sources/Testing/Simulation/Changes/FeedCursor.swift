@@ -27,10 +27,10 @@ package struct FeedCursor: Sendable {
 
     var name: String { "reader of \(table.name) from '\(start.rawValue)', tokens \(tokens)" }
 
-    /// Whether the reader has yet to receive a write that started at `begun`.
-    func lacks(_ write: FeedWrite, begun: Moment) -> Bool {
+    /// Whether the reader has yet to receive a write that started at `invoked`.
+    func lacks(_ write: FeedWrite, invoked: Moment) -> Bool {
         guard write.table == table, tokens.contains(write.token), !changes.contains(write.number) else { return false }
-        if let started, started < begun { return true }
+        if let started, started < invoked { return true }
         return switch start {
         case .oldest: table != .brief
         case .now: false

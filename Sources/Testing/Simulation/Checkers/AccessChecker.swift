@@ -10,7 +10,7 @@ package struct AccessChecker: Sendable {
     /// How long a change may take to propagate between nodes when there are no faults.
     private static let propagationNanoseconds: UInt64 = 5_000_000_000
     /// All nodes must know a change once it is confirmed, provided there was no fault for this long before it.
-    private static let calmNanoseconds: UInt64 = 3_000_000_000
+    private static let faultFreeNanoseconds: UInt64 = 3_000_000_000
 
     /// In the order in which they were sent.
     private let statements: Statements
@@ -29,33 +29,33 @@ package struct AccessChecker: Sendable {
     ///   - settlingMilliseconds: how long after it was sent a statement with an unknown outcome may still take effect.
     package init(
         _ statements: Statements, initial: [AccessFact: Int], groups: [String], nodes: ClosedRange<Int>,
-        troubles: FaultTimeline = FaultTimeline(), settlingMilliseconds: Int = 0
+        faultTimeline: FaultTimeline = FaultTimeline(), settlingMilliseconds: Int = 0
     ) {
         self.statements = statements.sorted { $0.invoked < $1.invoked }
         self.initial = initial
         self.groups = groups
         self.settlingNanoseconds = UInt64(settlingMilliseconds) * 1_000_000
-        for (place, statement) in self.statements.enumerated() {
-            for fact in statement.action.effects.keys { statementIndexes[fact, default: []].append(place) }
+        for (position, statement) in self.statements.enumerated() {
+            for fact in statement.action.effects.keys { statementIndexes[fact, default: []].append(position) }
         }
-        for node in nodes { knownSince[node] = whenKnown(at: node, troubles) }
+        for node in nodes { knownSince[node] = visibilityTimes(at: node, faultTimeline) }
     }
 
     package func violation(_ attempts: Attempts) -> Violation? {
         for attempt in attempts {
             guard let returned = attempt.returned, let answer = attempt.result else { continue }
-            let wanted: (AccessFact, Int, Bool) -> Bool = { fact, value, isSure in
+            let matchesFact: (AccessFact, Int, Bool) -> Bool = { fact, value, isCertain in
                 let possible: Set<Int> = values(of: fact, at: attempt.node, from: attempt.invoked, to: returned)
-                return possible.contains(value) && (!isSure || possible.count == 1)
+                return possible.contains(value) && (!isCertain || possible.count == 1)
             }
             switch answer {
-            case .permitted where !isPermitted(attempt.action, { wanted($0, $1, false) }):
+            case .permitted where !isPermitted(attempt.action, { matchesFact($0, $1, false) }):
                 return Violation(
                     .whatIsRevokedIsForbidden, subject: "node \(attempt.node)",
                     reason: "it permits what was forbidden before, and it was confirmed that it knows",
                     history: history(of: attempt))
             case .refused, .loggedOut:
-                guard isPermitted(attempt.action, { wanted($0, $1, true) }) else { continue }
+                guard isPermitted(attempt.action, { matchesFact($0, $1, true) }) else { continue }
                 if answer == .loggedOut, mayLoseProvisionalLogin(attempt, among: attempts) { continue }
                 return Violation(
                     .whatIsGrantedWorks, subject: "node \(attempt.node)", reason: "it refuses what is permitted",
@@ -114,9 +114,9 @@ package struct AccessChecker: Sendable {
         // Statements that finished before this moment are superseded.
         let floor: Moment? = own.last { known[$0] < start.nanoseconds }.map { statements[$0].invoked }
         var values: Set<Int> = []
-        for place in own where statements[place].invoked < end {
-            if let floor, isSettled(statements[place], before: floor) { continue }
-            values.insert(statements[place].action.effects[fact] ?? 0)
+        for position in own where statements[position].invoked < end {
+            if let floor, isSettled(statements[position], before: floor) { continue }
+            values.insert(statements[position].action.effects[fact] ?? 0)
         }
         if floor == nil { values.insert(initial[fact] ?? 0) }
         return values
@@ -129,29 +129,29 @@ package struct AccessChecker: Sendable {
     }
 
     /// Returns when a node certainly applies each statement. Knowing a later statement implies knowing earlier ones.
-    private func whenKnown(at node: Int, _ troubles: FaultTimeline) -> [UInt64] {
-        let direct: [UInt64] = statements.map { confirmed($0, at: node, troubles) }
+    private func visibilityTimes(at node: Int, _ faultTimeline: FaultTimeline) -> [UInt64] {
+        let direct: [UInt64] = statements.map { confirmed($0, at: node, faultTimeline) }
         // The minimum over each statement and all statements sent after it.
         var earliest: [UInt64] = direct + [.max]
-        for place in direct.indices.reversed() { earliest[place] = min(earliest[place], earliest[place + 1]) }
-        return statements.indices.map { place in
-            guard let returned = statements[place].returned else { return .max }
-            let next: Int = statements[place...].firstIndex { $0.invoked > returned } ?? statements.count
-            return min(direct[place], earliest[next])
+        for position in direct.indices.reversed() { earliest[position] = min(earliest[position], earliest[position + 1]) }
+        return statements.indices.map { position in
+            guard let returned = statements[position].returned else { return .max }
+            let next: Int = statements[position...].firstIndex { $0.invoked > returned } ?? statements.count
+            return min(direct[position], earliest[next])
         }
     }
 
     private func confirmed(
-        _ statement: Operation<AccessStatement, AccessConfirmation>, at node: Int, _ troubles: FaultTimeline
+        _ statement: Operation<AccessStatement, AccessConfirmation>, at node: Int, _ faultTimeline: FaultTimeline
     ) -> UInt64 {
         guard let returned = statement.returned, let answer = statement.result else { return .max }
         let moment: UInt64 = returned.nanoseconds
         if node == statement.node { return moment }
         if statement.action.isRestricting, !answer.missing.contains(node) { return moment }
         let invoked: UInt64 = statement.invoked.nanoseconds
-        let start: UInt64 = invoked - min(invoked, AccessChecker.calmNanoseconds)
-        if !statement.action.isRestricting, troubles.isCalm(from: start, to: moment) { return moment }
-        return troubles.calm(after: moment, lasting: AccessChecker.propagationNanoseconds) ?? .max
+        let start: UInt64 = invoked - min(invoked, AccessChecker.faultFreeNanoseconds)
+        if !statement.action.isRestricting, faultTimeline.isFaultFree(from: start, to: moment) { return moment }
+        return faultTimeline.endOfFaultFreePeriod(after: moment, lasting: AccessChecker.propagationNanoseconds) ?? .max
     }
 
     // MARK: Reports

@@ -44,8 +44,8 @@ package struct ColumnChecker: Sendable {
     /// How long a node may take to learn of a drop. Until then, it still writes and reads the dropped column.
     private let propagationNanoseconds: UInt64
 
-    package init(learningMilliseconds: Int) {
-        self.propagationNanoseconds = UInt64(learningMilliseconds) * 1_000_000
+    package init(propagationMilliseconds: Int) {
+        self.propagationNanoseconds = UInt64(propagationMilliseconds) * 1_000_000
     }
 
     package func violation(_ history: History, drops: [ColumnDrop], of subject: String) -> Violation? {
@@ -72,7 +72,7 @@ package struct ColumnChecker: Sendable {
                     reason: "a read does not see what was acknowledged before it began",
                     history: [floor.write, seen?.write, read].compactMap { $0?.description })
             }
-            if let seen, let drop = drops.first(where: { lies($0, between: seen.write, and: read) }) {
+            if let seen, let drop = drops.first(where: { isDropped($0, between: seen.write, and: read) }) {
                 return Violation(
                     .columnsKeepTheirValues, subject: subject,
                     reason: "a read shows what was written before the column was dropped, from "
@@ -93,7 +93,7 @@ package struct ColumnChecker: Sendable {
     }
 
     /// Whether a column was certainly dropped after a write, and every node knew that before a read.
-    private func lies(
+    private func isDropped(
         _ drop: ColumnDrop, between write: Operation<ColumnAction, ColumnResult>,
         and read: Operation<ColumnAction, ColumnResult>
     ) -> Bool {

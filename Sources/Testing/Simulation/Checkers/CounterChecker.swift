@@ -35,20 +35,20 @@ package struct CounterChecker: Sendable {
     package func violation(_ history: CounterHistory, of subject: String) -> Violation? {
         for read in history.sorted(by: { $0.invoked < $1.invoked }) {
             guard case .value(let value) = read.result, let returned = read.returned else { continue }
-            var sure: Int64 = 0
+            var certainSum: Int64 = 0
             var open: CounterHistory = []
             for operation in history {
                 guard case .add(let amount) = operation.action, operation.invoked < returned else { continue }
                 if operation.result != nil, let end = operation.returned, end < read.invoked {
-                    sure += amount
+                    certainSum += amount
                 } else {
                     open.append(operation)
                 }
             }
             let amounts: [Int64] = open.compactMap { if case .add(let amount) = $0.action { amount } else { nil } }
-            guard !CounterChecker.canReach(value - sure, with: amounts) else { continue }
+            guard !CounterChecker.canReach(value - certainSum, with: amounts) else { continue }
             let reason =
-                "a read returned \(value); increments acknowledged before it began are worth \(sure), and "
+                "a read returned \(value); increments acknowledged before it began are worth \(certainSum), and "
                 + (amounts.isEmpty
                     ? "there are no others"
                     : "those whose outcome was open \(amounts.map(String.init).joined(separator: ", "))")
@@ -62,16 +62,16 @@ package struct CounterChecker: Sendable {
     /// The maximum number of distinct sums to track. Beyond it, only the bounds are checked.
     private static let sumLimit = 100_000
 
-    /// Whether a subset of `amounts` sums to `wanted`.
-    static func canReach(_ wanted: Int64, with amounts: [Int64]) -> Bool {
+    /// Whether a subset of `amounts` sums to `target`.
+    static func canReach(_ target: Int64, with amounts: [Int64]) -> Bool {
         let low: Int64 = amounts.reduce(0) { $0 + min(0, $1) }
         let high: Int64 = amounts.reduce(0) { $0 + max(0, $1) }
-        guard low <= wanted, wanted <= high else { return false }
+        guard low <= target, target <= high else { return false }
         var sums: Set<Int64> = [0]
         for amount in amounts {
             sums.formUnion(sums.map { $0 + amount })
             if sums.count > sumLimit { return true }
         }
-        return sums.contains(wanted)
+        return sums.contains(target)
     }
 }

@@ -4,7 +4,7 @@
 package struct FeedChecker: Sendable {
     private struct Entry: Sendable {
         let write: FeedWrite
-        let begun: Moment
+        let invoked: Moment
         var acknowledged: Moment?
         var id: String?
         /// A duplicate delivery without any fault. It is allowed if the write itself fails.
@@ -12,12 +12,12 @@ package struct FeedChecker: Sendable {
 
         var line: String {
             let end: String = acknowledged.map { "acknowledged at \($0.nanoseconds / 1_000) µs" } ?? "unacknowledged"
-            return "\(write.summary), sent at \(begun.nanoseconds / 1_000) µs, \(end)"
+            return "\(write.summary), sent at \(invoked.nanoseconds / 1_000) µs, \(end)"
         }
     }
 
     /// Whether no node or link has failed so far.
-    package var isCalm: Bool = true
+    package var isFaultFree: Bool = true
     /// When a range last changed owners without a quorum of its replicas, which expires all positions.
     var lastQuorumLoss: Moment?
     /// Whether unstreamed ranges may have been recovered since, which expires positions again.
@@ -44,9 +44,9 @@ package struct FeedChecker: Sendable {
         found + entries.compactMap { $0.acknowledged == nil ? nil : $0.repetition }.prefix(1)
     }
 
-    package mutating func writeBegan(_ write: FeedWrite, at moment: Moment) {
+    package mutating func writeStarted(_ write: FeedWrite, at moment: Moment) {
         indexes[write.number] = entries.count
-        entries.append(Entry(write: write, begun: moment))
+        entries.append(Entry(write: write, invoked: moment))
     }
 
     package mutating func writeSucceeded(_ write: FeedWrite, at moment: Moment) {
@@ -55,7 +55,7 @@ package struct FeedChecker: Sendable {
 
     /// A conditional write may fail from contention. Any other write may fail only after a fault.
     package mutating func writeFailed(_ write: FeedWrite, because reason: String) {
-        guard isCalm, hasCorrectClocks, !write.isConditional else { return }
+        guard isFaultFree, hasCorrectClocks, !write.isConditional else { return }
         report(.readersDoNotBlockWrites, write.table.name, reason, [write.summary])
     }
 
@@ -87,7 +87,7 @@ package struct FeedChecker: Sendable {
     /// Returns whether the reader must abandon its position.
     package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
         guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else {
-            if isCalm, hasCorrectClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
+            if isFaultFree, hasCorrectClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
             return false
         }
         let age: Int64 = wallMilliseconds - cursor.timeMilliseconds
@@ -126,7 +126,7 @@ package struct FeedChecker: Sendable {
             report(.changesKeepTheirIDs, cursor.name, "another change has this ID", lines)
         }
         entries[index].id = row.id
-        if !cursor.changes.insert(number).inserted, isCalm {
+        if !cursor.changes.insert(number).inserted, isFaultFree {
             entries[index].repetition = Violation(
                 .changesArriveOnce, subject: cursor.name, reason: "it came twice", history: lines)
         }
@@ -139,7 +139,7 @@ package struct FeedChecker: Sendable {
         var (required, allowed): (Int64, Int64) = (1 << entry.write.slot, 0)
         for update in updates {
             allowed |= 1 << update.write.slot
-            if let end = update.acknowledged, end < entry.begun { required |= 1 << update.write.slot }
+            if let end = update.acknowledged, end < entry.invoked { required |= 1 << update.write.slot }
         }
         guard total & required != required || total & ~allowed != 0 else { return }
         report(.feedShowsWrites, entry.write.table.name, "the total is wrong", updates.map(\.line) + [row.description])
@@ -172,7 +172,7 @@ package struct FeedChecker: Sendable {
         }
         let missing: [Entry] = entries.filter { (entry: Entry) -> Bool in
             guard let end = entry.acknowledged, end < asked else { return false }
-            return cursor.lacks(entry.write, begun: entry.begun)
+            return cursor.lacks(entry.write, invoked: entry.invoked)
         }
         if missing.isEmpty { return }
         report(

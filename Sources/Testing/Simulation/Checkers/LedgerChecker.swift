@@ -27,10 +27,10 @@ package struct LedgerChecker: Sendable {
         /// When a change at ANY was known to have reached a replica.
         var delivered: Moment?
         /// Whether its only replica or hint may have been destroyed.
-        var isReleased: Bool = false
+        var mayBeLost: Bool = false
 
         func isVisible(to scan: Reach, at moment: Moment) -> Bool {
-            if isReleased { return false }
+            if mayBeLost { return false }
             if let delivered { return Reach.one.intersects(scan) && delivered < moment }
             return reach.intersects(scan) && acknowledged.map { $0 < moment } ?? false
         }
@@ -81,7 +81,7 @@ package struct LedgerChecker: Sendable {
 
     /// Stops requiring the rows that were written at ONE or ANY, because their only replica may be destroyed from now on.
     package mutating func releaseUnreplicatedRows() {
-        for (row, insert) in inserts where !insert.reach.intersects(.quorum) { inserts[row]?.isReleased = true }
+        for (row, insert) in inserts where !insert.reach.intersects(.quorum) { inserts[row]?.mayBeLost = true }
     }
 
     /// Checks a scan that started at `start` and has just returned `rows`.
@@ -89,19 +89,19 @@ package struct LedgerChecker: Sendable {
         _ rows: Set<Int>, scannedAt reach: Reach, from start: Moment, subject: String
     ) -> [Violation] {
         guard wipes.allSatisfy({ wipe in wipe.confirmed.map { $0 < start } ?? false }) else { return [] }
-        let invented: [Int] = rows.filter { inserts[$0] == nil }
-        let returned: [Int] = rows.filter { mustBeAbsent($0, reach, start) }
+        let phantomRows: [Int] = rows.filter { inserts[$0] == nil }
+        let resurrectedRows: [Int] = rows.filter { mustBeAbsent($0, reach, start) }
         let missing: [Int] = inserts.keys.filter { !rows.contains($0) && mustBePresent($0, reach, start) }
-        let findings: [(rule: Rule, words: String, rows: [Int])] = [
-            (.nothingFromNowhere, "has rows that nobody wrote", invented),
-            (.nothingDeletedReturns, "has deleted rows", returned),
+        let findings: [(rule: Rule, message: String, rows: [Int])] = [
+            (.nothingFromNowhere, "has rows that nobody wrote", phantomRows),
+            (.nothingDeletedReturns, "has deleted rows", resurrectedRows),
             (.acknowledgedWriteIsReadable, "lacks acknowledged rows", missing),
         ]
         return findings.compactMap { finding in
             guard let first = finding.rows.min() else { return nil }
             return Violation(
                 finding.rule, subject: subject,
-                reason: "a scan at \(reach.name) \(finding.words): \(finding.rows.count) of \(inserts.count)",
+                reason: "a scan at \(reach.name) \(finding.message): \(finding.rows.count) of \(inserts.count)",
                 history: history(of: first) + ["\(LedgerChecker.time(start)): the scan begins"])
         }
     }
@@ -125,13 +125,13 @@ package struct LedgerChecker: Sendable {
     }
 
     private func history(of row: Int) -> [String] {
-        var events: [(start: Moment, end: Moment?, words: String)] = wipes.map { ($0.invoked, $0.ended, $0.statement) }
+        var events: [(start: Moment, end: Moment?, message: String)] = wipes.map { ($0.invoked, $0.ended, $0.statement) }
         for (verb, change) in [("insert", inserts[row]), ("delete", deletions[row])] {
             guard let change else { continue }
             events.append((change.invoked, change.acknowledged, "\(verb) row \(row) at \(change.reach.name)"))
         }
         return events.sorted { $0.start < $1.start }.map { event in
-            "\(LedgerChecker.time(event.start)) to \(event.end.map(LedgerChecker.time) ?? "…"): \(event.words)"
+            "\(LedgerChecker.time(event.start)) to \(event.end.map(LedgerChecker.time) ?? "…"): \(event.message)"
         }
     }
 

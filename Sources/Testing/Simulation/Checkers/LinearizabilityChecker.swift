@@ -49,8 +49,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
 
     private func shortest(_ history: History, from initial: Model.State) -> Counterexample {
         let ended: History = shortestPrefix(history, from: initial)
-        let begun: Counterexample = latestStart(ended, from: initial)
-        return withoutNeedlessObservations(begun)
+        let trimmed: Counterexample = latestStart(ended, from: initial)
+        return withoutRedundantObservations(trimmed)
     }
 
     /// Returns the shortest non-linearizable prefix. Binary search works because every prefix of a linearizable history
@@ -100,7 +100,7 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
 
     /// Removes operations that the violation does not need. Only read-only operations are removed, because that can
     /// never make a linearizable history non-linearizable.
-    private func withoutNeedlessObservations(_ example: Counterexample) -> Counterexample {
+    private func withoutRedundantObservations(_ example: Counterexample) -> Counterexample {
         var history: History = example.history.sorted { $0.invoked < $1.invoked }
         var index: Int = history.count - 1
         while index >= 0 {

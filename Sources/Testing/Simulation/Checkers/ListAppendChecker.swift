@@ -14,19 +14,19 @@ package struct ListAppendChecker: Sendable {
 
         /// The transaction's number, which is also the value that it appends.
         package let number: Int
-        package let began: Moment
+        package let started: Moment
         package let appends: [Int]
         /// The lists that the transaction read, by key, as they were before its own appends.
         package var reads: [Int: [Int]] = [:]
         package var outcome: Outcome = .unknown
 
-        package init(_ number: Int, began: Moment, appends: [Int]) {
-            (self.number, self.began, self.appends) = (number, began, appends)
+        package init(_ number: Int, started: Moment, appends: [Int]) {
+            (self.number, self.started, self.appends) = (number, started, appends)
         }
 
         var line: String {
             let seen: [String] = reads.keys.sorted().map { "\($0): …\(reads[$0, default: []].suffix(4).map { $0 })" }
-            return "#\(number) from \(began.nanoseconds / 1_000) µs appends to \(appends), reads \(seen), \(outcome)"
+            return "#\(number) from \(started.nanoseconds / 1_000) µs appends to \(appends), reads \(seen), \(outcome)"
         }
     }
 
@@ -110,7 +110,7 @@ package struct ListAppendChecker: Sendable {
         }
         var events: [(at: Moment, index: Int, isEnd: Bool)] = []
         for (index, transaction) in transactions.enumerated() {
-            events.append((transaction.began, index, false))
+            events.append((transaction.started, index, false))
             if case .committed(let end) = transaction.outcome { events.append((end, index, true)) }
         }
         var lastEnd: Int?

@@ -13,7 +13,7 @@ struct OrderSearch<Model: SequentialModel> {
 
     /// Which operations were placed, and the state that they led to.
     private struct Attempt: Hashable {
-        let placed: [UInt64]
+        let linearized: [UInt64]
         let state: Model.State
     }
 
@@ -29,8 +29,8 @@ struct OrderSearch<Model: SequentialModel> {
     /// The entry of each operation's return, or 0 if it has none.
     private var returns: [Int]
     private var state: Model.State
-    private var placed: [UInt64]
-    private var unplacedKnownCount: Int
+    private var linearized: [UInt64]
+    private var pendingKnownCount: Int
     private var stack: [Step] = []
     private var tried: Set<Attempt> = []
     private var stepCount = 0
@@ -40,9 +40,9 @@ struct OrderSearch<Model: SequentialModel> {
         self.history = history
         self.stepLimit = stepLimit
         self.state = initial
-        self.placed = Array(repeating: 0, count: history.count / 64 + 1)
+        self.linearized = Array(repeating: 0, count: history.count / 64 + 1)
         self.returns = Array(repeating: 0, count: history.count)
-        self.unplacedKnownCount = history.count { !$0.isUnknown }
+        self.pendingKnownCount = history.count { !$0.isUnknown }
         makeList()
     }
 
@@ -55,12 +55,12 @@ struct OrderSearch<Model: SequentialModel> {
         moments.sort { $0.moment < $1.moment }
         entries.append(Entry(operation: -1, isReturn: false, previous: 0, next: moments.isEmpty ? 1 : 2))
         entries.append(Entry(operation: -1, isReturn: true, previous: moments.count + 1, next: 1))
-        for (place, item) in moments.enumerated() {
-            let index: Int = place + 2
-            let isLast: Bool = place == moments.count - 1
+        for (linearize, item) in moments.enumerated() {
+            let index: Int = linearize + 2
+            let isLast: Bool = linearize == moments.count - 1
             entries.append(
                 Entry(
-                    operation: item.operation, isReturn: item.isReturn, previous: place == 0 ? 0 : index - 1,
+                    operation: item.operation, isReturn: item.isReturn, previous: linearize == 0 ? 0 : index - 1,
                     next: isLast ? 1 : index + 1))
             if item.isReturn { returns[item.operation] = index }
         }
@@ -71,7 +71,7 @@ struct OrderSearch<Model: SequentialModel> {
     /// - Parameter isEnough: receives the final state of each order found, and returns true to stop the search.
     /// - Returns: whether `isEnough` stopped the search.
     mutating func run(_ isEnough: (Model.State) -> Bool) -> Bool {
-        if unplacedKnownCount == 0, isEnough(state) { return true }
+        if pendingKnownCount == 0, isEnough(state) { return true }
         var index: Int = entries[0].next
         while true {
             if entries[index].isReturn {
@@ -85,8 +85,8 @@ struct OrderSearch<Model: SequentialModel> {
                 hasReachedStepLimit = true
                 return false
             }
-            if place(index) {
-                if unplacedKnownCount == 0, isEnough(state) { return true }
+            if linearize(index) {
+                if pendingKnownCount == 0, isEnough(state) { return true }
                 index = entries[0].next
             } else {
                 index = entries[index].next
@@ -95,20 +95,20 @@ struct OrderSearch<Model: SequentialModel> {
     }
 
     /// Places an operation next, if its result is consistent and this combination has not been tried.
-    private mutating func place(_ index: Int) -> Bool {
+    private mutating func linearize(_ index: Int) -> Bool {
         let number: Int = entries[index].operation
         let operation: Operation<Model.Action, Model.Result> = history[number]
         guard let next = Model.after(operation.action, on: state, telling: operation.result) else { return false }
         // An unknown operation that changes nothing here is equivalent to one that is not placed.
         if operation.isUnknown, next == state { return false }
-        placed[number / 64] |= 1 << UInt64(number % 64)
-        guard tried.insert(Attempt(placed: placed, state: next)).inserted else {
-            placed[number / 64] &= ~(1 << UInt64(number % 64))
+        linearized[number / 64] |= 1 << UInt64(number % 64)
+        guard tried.insert(Attempt(linearized: linearized, state: next)).inserted else {
+            linearized[number / 64] &= ~(1 << UInt64(number % 64))
             return false
         }
         stack.append(Step(entry: index, formerState: state))
         state = next
-        if !operation.isUnknown { unplacedKnownCount -= 1 }
+        if !operation.isUnknown { pendingKnownCount -= 1 }
         unlink(index)
         if returns[number] != 0 { unlink(returns[number]) }
         return true
@@ -117,8 +117,8 @@ struct OrderSearch<Model: SequentialModel> {
     private mutating func backtrack(_ step: Step) {
         let number: Int = entries[step.entry].operation
         state = step.formerState
-        placed[number / 64] &= ~(1 << UInt64(number % 64))
-        if !history[number].isUnknown { unplacedKnownCount += 1 }
+        linearized[number / 64] &= ~(1 << UInt64(number % 64))
+        if !history[number].isUnknown { pendingKnownCount += 1 }
         // Relink in reverse order of unlinking, so that the stored neighbors are valid.
         if returns[number] != 0 { relink(returns[number]) }
         relink(step.entry)

@@ -31,7 +31,7 @@ package struct QuorumVisibilityChecker: Sendable {
                 seen = operation.action.timestamp
             case .found(let value, let timestamp):
                 if !isWritten(value, timestamp, in: history, before: operation) {
-                    return fromNowhere(operation, subject)
+                    return unwrittenValueViolation(operation, subject)
                 }
                 if let known, timestamp < known.timestamp { return stale(operation, known, history, subject) }
                 seen = timestamp
@@ -87,7 +87,7 @@ package struct QuorumVisibilityChecker: Sendable {
 
     // MARK: Violations
 
-    private func fromNowhere(_ read: Operation<RowAction, RowResult>, _ subject: String) -> Violation {
+    private func unwrittenValueViolation(_ read: Operation<RowAction, RowResult>, _ subject: String) -> Violation {
         Violation(
             .nothingFromNowhere, subject: subject,
             reason: "a read returned what nobody wrote, or what was refused", history: [read.description])

@@ -83,13 +83,13 @@ package struct RestoreChecker: Sendable {
             increments[counter, default: []].append((amount, change))
         }
         for (counter, history) in increments.sorted(by: { $0.key < $1.key }) {
-            let sure: Int64 = history.filter { isRequired($0.change) }.reduce(0) { $0 + $1.amount }
+            let certainSum: Int64 = history.filter { isRequired($0.change) }.reduce(0) { $0 + $1.amount }
             let open: [Int64] = history.filter { !isRequired($0.change) }.map(\.amount)
             let value: Int64 = counters[counter] ?? 0
-            if CounterChecker.canReach(value - sure, with: open) { continue }
+            if CounterChecker.canReach(value - certainSum, with: open) { continue }
             return Violation(
                 .counterIsExact, subject: subject,
-                reason: "counter \(counter) is \(value) instead of \(sure) plus any of \(open)",
+                reason: "counter \(counter) is \(value) instead of \(certainSum) plus any of \(open)",
                 history: history.map(\.change.description))
         }
         return nil

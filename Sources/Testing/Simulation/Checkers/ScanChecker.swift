@@ -66,12 +66,12 @@ package struct ScanChecker: Sendable {
                 let isGone: Bool =
                     deletes[row].map { deletion in
                         ends(deletion, before: scan)
-                            && !truncations.contains { $0.invoked < returned && mayMeet(deletion, $0) }
+                            && !truncations.contains { $0.invoked < returned && mayBeTruncated(deletion, $0) }
                     } ?? false
                     || truncations.contains { ends($0, before: scan) && isSettled(insert, before: $0) }
                 let mayBeGone: Bool =
                     deletes[row].map { $0.invoked < returned } ?? false
-                    || truncations.contains { $0.invoked < returned && mayMeet(insert, $0) }
+                    || truncations.contains { $0.invoked < returned && mayBeTruncated(insert, $0) }
                 if isKnown, !mayBeGone { present.insert(row) }
                 if !isGone { possible.insert(row) }
             }
@@ -79,12 +79,12 @@ package struct ScanChecker: Sendable {
                 if case .scan = operation.action { return false }
                 return true
             }
-            if let found = judge(scan, present, possible, changes, subject) { return found }
+            if let found = checkScan(scan, present, possible, changes, subject) { return found }
         }
         return nil
     }
 
-    private func judge(
+    private func checkScan(
         _ scan: Operation<TableAction, TableResult>, _ present: Set<Int>, _ possible: Set<Int>, _ changes: TableHistory,
         _ subject: String
     ) -> Violation? {
@@ -137,7 +137,7 @@ package struct ScanChecker: Sendable {
 
     /// Whether a truncation may have removed a row or a tombstone. In the latter case, a replica that missed the
     /// deletion returns the row again until it is also truncated.
-    private func mayMeet(_ change: TableOperation, _ truncation: TableOperation) -> Bool {
+    private func mayBeTruncated(_ change: TableOperation, _ truncation: TableOperation) -> Bool {
         if truncation.result != nil, let returned = truncation.returned { return change.invoked < returned }
         return change.invoked.nanoseconds < truncation.invoked.nanoseconds &+ settlingNanoseconds
     }

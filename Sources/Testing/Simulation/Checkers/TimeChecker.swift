@@ -14,18 +14,18 @@ package struct WritePair: Sendable {
         package let time: Time
         /// The index of the node.
         package let node: Int
-        package let began: UInt64
+        package let started: UInt64
         package let ended: UInt64
 
-        package init(_ time: Time, node: Int, began: UInt64, ended: UInt64) {
+        package init(_ time: Time, node: Int, started: UInt64, ended: UInt64) {
             self.time = time
             self.node = node
-            self.began = began
+            self.started = started
             self.ended = ended
         }
 
         var summary: String {
-            "write at node \(node + 1), \(time.rawValue), \(began / 1_000) µs to \(ended / 1_000) µs"
+            "write at node \(node + 1), \(time.rawValue), \(started / 1_000) µs to \(ended / 1_000) µs"
         }
     }
 
@@ -56,7 +56,7 @@ package struct TimeChecker: Sendable {
     /// Clocks that differ by less than this many microseconds count as equal.
     private static let toleranceMicroseconds: Int64 = 2_000
     /// How long a clock must be steady for the other nodes to know its offset.
-    private static let learningNanoseconds: UInt64 = 3_000_000_000
+    private static let detectionNanoseconds: UInt64 = 3_000_000_000
 
     package init(_ clocks: [WallClockRecord], isQuiet: Bool) {
         self.clocks = clocks
@@ -64,27 +64,27 @@ package struct TimeChecker: Sendable {
     }
 
     package func violation(_ pair: WritePair, of subject: String) -> Violation? {
-        guard !pair.isSeen, hasToWin(pair) else { return nil }
+        guard !pair.isSeen, mustWin(pair) else { return nil }
         return Violation(
             .laterWriteWins, subject: subject, reason: "the second of two writes was acknowledged and is not seen",
             history: [pair.first.summary, pair.second.summary])
     }
 
     /// Whether the second write must win, regardless of other events.
-    package func hasToWin(_ pair: WritePair) -> Bool {
+    package func mustWin(_ pair: WritePair) -> Bool {
         let (first, second): (WritePair.Write, WritePair.Write) = (pair.first, pair.second)
         if second.time == .decided { return true }
-        guard let one = steady(first.node, before: first.began, until: first.ended) else { return false }
-        let isLongAfter: Bool = second.began - first.ended >= TimeChecker.safeGapNanoseconds
-        let areSteady: Bool = clocks.indices.allSatisfy { steady($0, before: first.began, until: second.ended) != nil }
+        guard let one = stableOffset(first.node, before: first.started, until: first.ended) else { return false }
+        let isLongAfter: Bool = second.started - first.ended >= TimeChecker.safeGapNanoseconds
+        let areSteady: Bool = clocks.indices.allSatisfy { stableOffset($0, before: first.started, until: second.ended) != nil }
         if second.time == .sent {
             guard one < TimeChecker.maximumSkewMicroseconds else { return false }
             if isLongAfter { return true }
             let isRight: Bool = abs(one) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)
-            return areSteady && (isRight || (isQuiet && isMajorityCorrect(from: first.began, to: second.ended)))
+            return areSteady && (isRight || (isQuiet && isMajorityCorrect(from: first.started, to: second.ended)))
         }
         if first.node == second.node { return true }
-        guard let other = steady(second.node, before: first.began, until: second.ended),
+        guard let other = stableOffset(second.node, before: first.started, until: second.ended),
             abs(one - other) < TimeChecker.maximumSkewMicroseconds
         else { return false }
         if isLongAfter { return true }
@@ -93,15 +93,15 @@ package struct TimeChecker: Sendable {
     }
 
     /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
-    private func steady(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
-        let learned: UInt64 = start > TimeChecker.learningNanoseconds ? start - TimeChecker.learningNanoseconds : 0
-        let stretches: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
-        guard stretches.count == 1,
-            stretches[0].upperBound - stretches[0].lowerBound <= TimeChecker.toleranceMicroseconds
+    private func stableOffset(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
+        let learned: UInt64 = start > TimeChecker.detectionNanoseconds ? start - TimeChecker.detectionNanoseconds : 0
+        let offsetRanges: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
+        guard offsetRanges.count == 1,
+            offsetRanges[0].upperBound - offsetRanges[0].lowerBound <= TimeChecker.toleranceMicroseconds
         else {
             return nil
         }
-        return stretches[0].upperBound
+        return offsetRanges[0].upperBound
     }
 
     /// Whether no clock has ever been wrong by so little that other nodes would follow it.
@@ -118,7 +118,7 @@ package struct TimeChecker: Sendable {
     /// Whether a majority of the clocks were correct for long enough.
     private func isMajorityCorrect(from start: UInt64, to end: UInt64) -> Bool {
         let right: Int = clocks.indices.count { node in
-            steady(node, before: start, until: end).map { abs($0) <= TimeChecker.toleranceMicroseconds } ?? false
+            stableOffset(node, before: start, until: end).map { abs($0) <= TimeChecker.toleranceMicroseconds } ?? false
         }
         return right * 2 > clocks.count
     }

@@ -53,7 +53,7 @@ package enum Fault: Sendable, Equatable {
 }
 
 extension Fault {
-    var disturbsClock: Bool {
+    var affectsClock: Bool {
         switch self {
         case .clockJump, .clockDrift: true
         default: false
@@ -61,7 +61,7 @@ extension Fault {
     }
 
     /// Whether the fault may prevent nodes from communicating or from processing messages promptly.
-    var disturbsNodes: Bool {
+    var affectsCommunication: Bool {
         switch self {
         case .clockJump, .clockDrift, .flush, .compact, .objectStore: false
         default: true

@@ -8,16 +8,16 @@ import SimulatedHost
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class FaultDriver: @unchecked Sendable {
     private let cluster: SimulatedCluster
-    private let keeper: SimulatedNodeSupervisor
+    private let supervisor: SimulatedNodeSupervisor
     private let clock: HistoryClock
     /// The tables that `compact` faults compact.
     package var tables: [UUID] = []
     /// The recorded wall clock of each node.
     package private(set) var clocks: [WallClockRecord] = []
 
-    package init(_ cluster: SimulatedCluster, _ keeper: SimulatedNodeSupervisor, _ clock: HistoryClock) {
+    package init(_ cluster: SimulatedCluster, _ supervisor: SimulatedNodeSupervisor, _ clock: HistoryClock) {
         self.cluster = cluster
-        self.keeper = keeper
+        self.supervisor = supervisor
         self.clock = clock
         self.clocks = cluster.nodes.map { _ in WallClockRecord() }
         for node in cluster.nodes.indices { noteClock(of: node) }
@@ -30,7 +30,7 @@ package final class FaultDriver: @unchecked Sendable {
                 group.addTask { [self] in
                     try? await cluster.clients.sleep(for: .milliseconds(event.startMilliseconds))
                     clock.note("begins: \(event.fault)")
-                    if event.fault.disturbsNodes { cluster.beginFault() }
+                    if event.fault.affectsCommunication { cluster.beginFault() }
                     begin(event.fault)
                     if case .flapping(let node, let period) = event.fault {
                         await flap(node, period, event.durationMilliseconds)
@@ -39,7 +39,7 @@ package final class FaultDriver: @unchecked Sendable {
                     }
                     clock.note("ends: \(event.fault)")
                     end(event.fault)
-                    if event.fault.disturbsNodes { cluster.endFault() }
+                    if event.fault.affectsCommunication { cluster.endFault() }
                 }
             }
         }
@@ -62,11 +62,11 @@ package final class FaultDriver: @unchecked Sendable {
 
     private func begin(_ fault: Fault) {
         switch fault {
-        case .powerLoss(let nodes): for node in nodes { keeper.hold(node) { $0.crash() } }
-        case .kill(let node): keeper.hold(node) { $0.kill() }
-        case .stop(let node): keeper.hold(node) { stop($0) }
+        case .powerLoss(let nodes): for node in nodes { supervisor.hold(node) { $0.crash() } }
+        case .kill(let node): supervisor.hold(node) { $0.kill() }
+        case .stop(let node): supervisor.hold(node) { stop($0) }
         case .release(let node, let formats):
-            keeper.hold(node) { stop($0) }
+            supervisor.hold(node) { stop($0) }
             cluster.nodes[node].configuration.formats = formats
         case .pause(let node): machines[node].suspend()
         case .split(let nodes): split(nodes)
@@ -86,18 +86,18 @@ package final class FaultDriver: @unchecked Sendable {
         case .failingDisk(let node, let probability): machines[node].disk.faults.failureProbability = probability
         case .fullDisk(let node): machines[node].disk.faults.capacityByteCount = 0
         case .corruption(let node, let seed):
-            keeper.hold(node) { $0.kill() }
-            for words in machines[node].disk.corruptFiles(seed) { clock.note("\(machines[node].name): \(words)") }
+            supervisor.hold(node) { $0.kill() }
+            for message in machines[node].disk.corruptFiles(seed) { clock.note("\(machines[node].name): \(message)") }
         case .objectStore(let fault): fault.set(isActive: true, in: &cluster.world.objects.faults)
-        case .flush(let node): cluster.nodes[node].flushAndCompact(merging: [])
-        case .compact(let node): cluster.nodes[node].flushAndCompact(merging: tables)
+        case .flush(let node): cluster.nodes[node].flushAndCompact(tables: [])
+        case .compact(let node): cluster.nodes[node].flushAndCompact(tables: tables)
         }
     }
 
     private func end(_ fault: Fault) {
         switch fault {
-        case .powerLoss(let nodes): for node in nodes { keeper.release(node) }
-        case .kill(let node), .stop(let node), .release(let node, _), .corruption(let node, _): keeper.release(node)
+        case .powerLoss(let nodes): for node in nodes { supervisor.release(node) }
+        case .kill(let node), .stop(let node), .release(let node, _), .corruption(let node, _): supervisor.release(node)
         case .pause(let node): machines[node].resume()
         case .split(let nodes): heal(nodes)
         case .oneWay(let source, let target): cluster.world.network.heal(from: machines[source], to: machines[target])
@@ -121,8 +121,8 @@ package final class FaultDriver: @unchecked Sendable {
 
     /// A node whose disk has failed rejects writes until an operator restarts it.
     private func restart(_ node: Int) {
-        keeper.hold(node) { $0.kill() }
-        keeper.release(node)
+        supervisor.hold(node) { $0.kill() }
+        supervisor.release(node)
     }
 
     /// Stops the node in the background, because a stop that is interrupted by a crash never returns.

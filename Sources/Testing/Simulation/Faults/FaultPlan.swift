@@ -29,9 +29,9 @@ package struct FaultPlan: Sendable, Equatable {
     package var terminatesNodes: Bool { events.contains { $0.fault.terminatesNodes } }
 
     /// Whether the plan has only clock faults.
-    package var hasOnlyClockFaults: Bool { events.allSatisfy(\.fault.disturbsClock) }
+    package var hasOnlyClockFaults: Bool { events.allSatisfy(\.fault.affectsClock) }
 
-    var hasCorrectClocks: Bool { !events.contains(where: \.fault.disturbsClock) }
+    var hasCorrectClocks: Bool { !events.contains(where: \.fault.affectsClock) }
 
     /// How long a request that its client has abandoned may still be in flight: the longest delaying fault plus the
     /// duration of a request.
@@ -54,8 +54,8 @@ package struct FaultPlan: Sendable, Equatable {
         var kinds: [Kind] = Kind.allCases
         kinds.shuffle(using: &generator)
         // A third of the plans terminate no process. In those, no in-memory state may be lost.
-        let isGentle: Bool = generator.oneIn(3)
-        if isGentle { kinds.removeAll { $0.terminatesNodes } }
+        let keepsNodesRunning: Bool = generator.oneIn(3)
+        if keepsNodesRunning { kinds.removeAll { $0.terminatesNodes } }
         if nodeCount == 1 { kinds.removeAll { $0.needsPeers } }
         kinds = Array(kinds.prefix(2 + generator.below(3)))
         var events: [FaultEvent] = []

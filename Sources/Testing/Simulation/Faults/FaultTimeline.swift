@@ -23,12 +23,12 @@ package struct FaultTimeline: Sendable {
     }
 
     /// Whether there was no fault between two moments.
-    package func isCalm(from start: UInt64, to end: UInt64) -> Bool {
+    package func isFaultFree(from start: UInt64, to end: UInt64) -> Bool {
         spans.allSatisfy { $0.start > end || $0.end ?? .max < start }
     }
 
     /// Returns the end of the first fault-free period of `length` after `moment`, or nil if there was none.
-    package func calm(after moment: UInt64, lasting length: UInt64) -> UInt64? {
+    package func endOfFaultFreePeriod(after moment: UInt64, lasting length: UInt64) -> UInt64? {
         var start: UInt64 = moment
         for span in spans where span.start < start &+ length {
             guard let end = span.end else { return nil }

@@ -54,16 +54,16 @@ final class RingMover: @unchecked Sendable {
 
     func run(until isStopping: () -> Bool) async {
         while !isStopping() {
-            await rest(5 + generator.below(20))
+            await sleep(5 + generator.below(20))
             if isStopping() { break }
             isMoving = true
-            await moveSomething()
+            await runRandomRingChange()
             isMoving = false
         }
         hasEnded = true
     }
 
-    private func moveSomething() async {
+    private func runRandomRingChange() async {
         if let known = someNode(), !known.isRingChanging { retireDepartedNodes(known) }
         let going: [Int] = cluster.present.filter(canLeave)
         let draw: Int = generator.below(10)
@@ -104,7 +104,7 @@ final class RingMover: @unchecked Sendable {
     private func join(_ node: Int) async {
         clock.note("node\(node + 1) comes")
         cluster.addMember(node)
-        for _ in 0..<RingMover.timeoutStepCount where !cluster.nodes[node].isUp { await rest(1) }
+        for _ in 0..<RingMover.timeoutStepCount where !cluster.nodes[node].isUp { await sleep(1) }
         clock.note("node\(node + 1) has come: \(cluster.nodes[node].isUp)")
     }
 
@@ -116,7 +116,7 @@ final class RingMover: @unchecked Sendable {
         let order: RingCommandHandle = startOperation("decommission", at: leaving) { _ = try await $0.decommission() }
         if generator.oneIn(4) { await abortDecommission(node) }
         for step in 0..<(RingMover.timeoutStepCount * 4) {
-            await rest(1)
+            await sleep(1)
             guard let known = someNode(besides: node) else { continue }
             if !known.owners.contains(id) {
                 // Other nodes know that it has left, so the decommission is complete.
@@ -132,7 +132,7 @@ final class RingMover: @unchecked Sendable {
     }
 
     private func abortDecommission(_ node: Int) async {
-        await rest(generator.below(20))
+        await sleep(generator.below(20))
         guard let other = cluster.present.first(where: { $0 != node && cluster.nodes[$0].isUp }) else { return }
         clock.note("node\(node + 1) is to stay")
         startOperation("abort", at: cluster.nodes[other]) { _ = try await $0.abortRingChange() }
@@ -145,7 +145,7 @@ final class RingMover: @unchecked Sendable {
             _ = try await $0.move(to: Array(tokens))
         }
         for _ in 0..<RingMover.timeoutStepCount {
-            await rest(1)
+            await sleep(1)
             if order.hasEnded, let known = someNode(), !known.isRingChanging { return }
         }
     }
@@ -154,7 +154,7 @@ final class RingMover: @unchecked Sendable {
     private func remove(_ node: Int) async {
         guard let id: UUID = destroy(node) else { return }
         var step = 0
-        while !hasGone(id) {
+        while !hasLeftRing(id) {
             // Retry, because the removal is rejected while the node counts as up or another change is in progress.
             if step % 20 == 0, let other = cluster.present.first(where: isLiveOwner) {
                 startOperation("remove", at: cluster.nodes[other]) { _ = try await $0.remove(id) }
@@ -166,7 +166,7 @@ final class RingMover: @unchecked Sendable {
                 }
             }
             step += 1
-            await rest(1)
+            await sleep(1)
         }
         clock.note("node\(node + 1) is removed")
     }
@@ -180,7 +180,7 @@ final class RingMover: @unchecked Sendable {
             try cluster.nodes[spare].configuration.set("replace_address_first_boot", address)
         } catch { return clock.note("the setting is refused: \(error)") }
         cluster.addMember(spare)
-        while !hasGone(id) || !cluster.nodes[spare].isUp { await rest(1) }
+        while !hasLeftRing(id) || !cluster.nodes[spare].isUp { await sleep(1) }
         clock.note("node\(node + 1) is replaced")
     }
 
@@ -199,7 +199,7 @@ final class RingMover: @unchecked Sendable {
         return found.isUp && found.running.map { $0.owners.contains($0.hostID) } ?? false
     }
 
-    private func hasGone(_ id: UUID) -> Bool {
+    private func hasLeftRing(_ id: UUID) -> Bool {
         someNode().map { !$0.owners.contains(id) && !$0.isRingChanging } ?? false
     }
 
@@ -213,20 +213,20 @@ final class RingMover: @unchecked Sendable {
     /// so the caller checks the outcome separately.
     @discardableResult
     private func startOperation(
-        _ words: StaticString, at node: SimulatedNode, _ body: @escaping @Sendable (Node) async throws -> Void
+        _ label: StaticString, at node: SimulatedNode, _ body: @escaping @Sendable (Node) async throws -> Void
     ) -> RingCommandHandle {
         let clock: HistoryClock = self.clock
         let order = RingCommandHandle()
-        cluster.clients.host.background.run(words, on: cluster.clients.host.loops[0]) {
+        cluster.clients.host.background.run(label, on: cluster.clients.host.loops[0]) {
             do {
                 try await node.perform(body)
-            } catch { clock.note("\(words) at \(node.machine.name): \(error)") }
+            } catch { clock.note("\(label) at \(node.machine.name): \(error)") }
             order.hasEnded = true
         }
         return order
     }
 
-    private func rest(_ steps: Int) async {
+    private func sleep(_ steps: Int) async {
         try? await cluster.clients.sleep(for: .milliseconds(steps * RingMover.stepMilliseconds))
     }
 }

@@ -21,19 +21,19 @@ package final class Unreliability: @unchecked Sendable {
         self.generator = generator
     }
 
-    enum Fate {
-        case arrives
-        case isLost
-        case isDoubled
-        case isLate(Duration)
+    enum Delivery {
+        case onTime
+        case lost
+        case duplicated
+        case delayed(Duration)
     }
 
-    func nextFate() -> Fate {
-        guard generator.chance(probability) else { return .arrives }
+    func nextDelivery() -> Delivery {
+        guard generator.chance(probability) else { return .onTime }
         switch generator.below(4) {
-        case 0: return .isDoubled
-        case 1: return .isLate(.microseconds(100 + generator.below(300_000)))
-        default: return .isLost
+        case 0: return .duplicated
+        case 1: return .delayed(.microseconds(100 + generator.below(300_000)))
+        default: return .lost
         }
     }
 }
@@ -91,7 +91,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     private var connection: (any Connection)?
     private var isHandshakeDone = false
     /// Whether the owner has seen the first frame without consuming it, and may have handled part of it.
-    private var isAmidFrame = false
+    private var isInsideFrame = false
 
     init(_ owner: any ConnectionHandler, _ unreliability: Unreliability) {
         self.owner = owner
@@ -105,22 +105,22 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         // Pass through data that arrives with the handshake, because the start of the first frame is unknown here.
-        guard isHandshakeDone, unreliability.probability > 0 || isAmidFrame else {
+        guard isHandshakeDone, unreliability.probability > 0 || isInsideFrame else {
             let used: Int = owner.received(bytes)
             if used > 0 { isHandshakeDone = true }
-            isAmidFrame = isHandshakeDone && used < bytes.count
+            isInsideFrame = isHandshakeDone && used < bytes.count
             return used
         }
         var offset = 0
         while let frame = UnreliableHandler.firstFrame(of: UnsafeRawBufferPointer(rebasing: bytes[offset...])) {
-            if !isAmidFrame, injectFault(frame) {
+            if !isInsideFrame, injectFault(frame) {
                 offset += frame.count
                 continue
             }
             let used: Int = owner.received(frame)
-            isAmidFrame = used < frame.count
+            isInsideFrame = used < frame.count
             offset += used
-            if isAmidFrame { return offset }
+            if isInsideFrame { return offset }
         }
         return offset + owner.received(UnsafeRawBufferPointer(rebasing: bytes[offset...]))
     }
@@ -138,17 +138,17 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
 
     /// Applies a random fault to a frame. Returns false if the frame should be delivered normally.
     private func injectFault(_ frame: UnsafeRawBufferPointer) -> Bool {
-        switch unreliability.nextFate() {
-        case .arrives: return false
-        case .isLost:
+        switch unreliability.nextDelivery() {
+        case .onTime: return false
+        case .lost:
             unreliability.lostCount += 1
             return true
-        case .isDoubled:
+        case .duplicated:
             guard UnreliableHandler.mayBeDuplicated(frame) else { return false }
             unreliability.duplicatedCount += 1
             deliver([UInt8](frame), after: .zero)
             return false
-        case .isLate(let delay):
+        case .delayed(let delay):
             unreliability.lateCount += 1
             deliver([UInt8](frame), after: delay)
             return true
@@ -158,7 +158,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     private func deliver(_ frame: [UInt8], after delay: Duration) {
         _ = connection?.loop.schedule(after: delay) { [self] in
             // Drop the frame if the owner is in the middle of another, because it would be read as part of that one.
-            guard connection != nil, !isAmidFrame else { return }
+            guard connection != nil, !isInsideFrame else { return }
             let used: Int = frame.withUnsafeBytes { owner.received($0) }
             // A partly consumed frame cannot be redelivered here, so close the connection.
             if used < frame.count { connection?.close() }

@@ -33,10 +33,10 @@ package final class HistoryClock: @unchecked Sendable {
     }
 
     /// Adds a message to the world's trace and, if enabled, to `lines`.
-    func note(_ words: @autoclosure () -> String) {
-        let words: String = words()
-        world.record(words)
-        if keepsLines { lines.append("\(world.nowNanoseconds / 1_000) µs " + words) }
+    func note(_ message: @autoclosure () -> String) {
+        let message: String = message()
+        world.record(message)
+        if keepsLines { lines.append("\(world.nowNanoseconds / 1_000) µs " + message) }
     }
 }
 

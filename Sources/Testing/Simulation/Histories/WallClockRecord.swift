@@ -36,16 +36,16 @@ package struct WallClockRecord: Sendable {
 
     /// Returns the clock's lead over true time between two moments, in microseconds: one range per linear interval.
     package func ahead(from start: UInt64, to end: UInt64) -> [ClosedRange<Int64>] {
-        var stretches: [ClosedRange<Int64>] = []
+        var offsetRanges: [ClosedRange<Int64>] = []
         for (index, reading) in readings.enumerated() {
             let next: Reading? = index + 1 < readings.count ? readings[index + 1] : nil
             guard reading.nanoseconds <= end, next?.nanoseconds ?? .max > max(start, reading.nanoseconds) else {
                 continue
             }
             let (one, other): (Int64, Int64) = (reading.ahead, next?.ahead ?? reading.ahead)
-            stretches.append(min(one, other)...max(one, other))
+            offsetRanges.append(min(one, other)...max(one, other))
         }
-        return stretches
+        return offsetRanges
     }
 
     private func reading(at moment: UInt64) -> Int64? {

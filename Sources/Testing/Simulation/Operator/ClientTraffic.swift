@@ -21,7 +21,7 @@ final class ClientTraffic: @unchecked Sendable {
     private var fastRequestCount = 0
 
     private static let clientCount = 3
-    private static let restMilliseconds = 100
+    private static let pauseMilliseconds = 100
     /// About 20 seconds of work. After that clients slow down, so that a step that is stuck costs little CPU time.
     private static let fastRequestsPerStep = 600
 
@@ -97,7 +97,7 @@ final class ClientTraffic: @unchecked Sendable {
                 await workload.act(client)
                 busyCount -= 1
             }
-            await client.rest(ClientTraffic.restMilliseconds * (fastRequestCount > 0 ? 1 : 10))
+            await client.sleep(ClientTraffic.pauseMilliseconds * (fastRequestCount > 0 ? 1 : 10))
         }
         client.close()
     }

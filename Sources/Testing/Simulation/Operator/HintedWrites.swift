@@ -20,7 +20,7 @@ struct HintedWrites {
         try await site.traffic.paused {
             try await site.whileDown(site.cluster.present.filter { $0 != node }) {
                 for _ in 0..<8 { await ledger.insert(.any, at: node, site.client) }
-                await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
+                await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
             }
             try await console.waitForStableRing()
         }

@@ -51,12 +51,12 @@ final class OperatorConsole: @unchecked Sendable {
         self.hasFaults = hasFaults
     }
 
-    func note(_ words: String) {
-        clock.note("operator: \(words)")
-        journal.append("\(clock.nanoseconds / 1_000_000) ms: \(words)")
+    func note(_ message: String) {
+        clock.note("operator: \(message)")
+        journal.append("\(clock.nanoseconds / 1_000_000) ms: \(message)")
     }
 
-    func rest(milliseconds: Int) async {
+    func sleep(milliseconds: Int) async {
         try? await cluster.clients.sleep(for: .milliseconds(milliseconds))
     }
 
@@ -78,7 +78,7 @@ final class OperatorConsole: @unchecked Sendable {
                     violation: Violation(
                         .operationsEnd, subject: "waiting until \(goal)", reason: "it does not end", history: [reason]))
             }
-            await rest(milliseconds: pause)
+            await sleep(milliseconds: pause)
             pause = min(3_000, pause * 3 / 2)
         }
     }
@@ -108,7 +108,7 @@ final class OperatorConsole: @unchecked Sendable {
             driver.heal()
             areFaultsActive = false
         }
-        await rest(milliseconds: generator.below(1_500))
+        await sleep(milliseconds: generator.below(1_500))
         try await body()
         await waitForFaultsToEnd()
     }
@@ -123,7 +123,7 @@ final class OperatorConsole: @unchecked Sendable {
         }
         delayCount += 1
         cluster.clients.host.background.run("delay messages", on: cluster.clients.host.loops[0]) { [self] in
-            await rest(milliseconds: OperatorConsole.drainMilliseconds)
+            await sleep(milliseconds: OperatorConsole.drainMilliseconds)
             cluster.world.network.changeLink(from: sender, to: receiver) { $0.latency = LinkBehavior().latency }
             delayCount -= 1
         }
@@ -142,7 +142,7 @@ final class OperatorConsole: @unchecked Sendable {
     }
 
     private func waitForFaultsToEnd() async {
-        while areFaultsActive || delayCount > 0 { await rest(milliseconds: 100) }
+        while areFaultsActive || delayCount > 0 { await sleep(milliseconds: 100) }
     }
 
     // MARK: CQL
@@ -161,7 +161,7 @@ final class OperatorConsole: @unchecked Sendable {
                 if case CQLError.alreadyExists = error { return nil }
                 if !WorkloadClient.isRejection(error) {
                     await waitForFaultsToEnd()
-                    await rest(milliseconds: OperatorConsole.drainMilliseconds)
+                    await sleep(milliseconds: OperatorConsole.drainMilliseconds)
                 }
                 return "\(error)"
             }
@@ -243,16 +243,16 @@ final class OperatorConsole: @unchecked Sendable {
     /// Waits until all nodes are up and are the only token owners, agree on the metadata, and report no ring change.
     func waitForStableRing() async throws {
         try await wait(until: "the ring is stable") {
-            var obstacles: [String] = []
+            var waitReasons: [String] = []
             for index in cluster.present {
                 let node: SimulatedNode = cluster.nodes[index]
                 guard node.isUp else {
-                    obstacles.append("\(node.machine.name) is not up: \(node.logLines.last ?? "")")
+                    waitReasons.append("\(node.machine.name) is not up: \(node.logLines.last ?? "")")
                     continue
                 }
-                obstacles += try await ringChanges(at: index).map { "\(node.machine.name): \($0.kind) \($0.waitsFor)" }
+                waitReasons += try await ringChanges(at: index).map { "\(node.machine.name): \($0.kind) \($0.waitsFor)" }
             }
-            guard obstacles.isEmpty else { return obstacles.joined(separator: "; ") }
+            guard waitReasons.isEmpty else { return waitReasons.joined(separator: "; ") }
             let processes: [Node] = cluster.present.compactMap { cluster.nodes[$0].running }
             let isAgreed: Bool = processes.allSatisfy {
                 $0.metadataEpoch == processes[0].metadataEpoch && $0.owners.count == processes.count

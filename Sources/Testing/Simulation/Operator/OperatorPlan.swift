@@ -86,7 +86,7 @@ struct OperatorPlan: Sendable {
     let shardCount: Int
 
     init(_ generator: inout SeededGenerator, _ options: OperatorOptions) {
-        let hintLot: Int = generator.below(4)
+        let hintChoice: Int = generator.below(4)
         self.shardCount = 1 + generator.below(2)
         let drawnLayout: OperatorLayout = generator.pick(OperatorLayout.allCases)
         var kinds: [WorkloadKind] = OperatorOptions.supportedWorkloads
@@ -98,7 +98,7 @@ struct OperatorPlan: Sendable {
         let hasSmallDatacenter: Bool = layout.datacenters.count > 1 || actions.contains(.addDatacenter)
         if hasSmallDatacenter, actions.contains(where: \.destroysData) { kinds.removeAll { $0 == .batches } }
         if actions.contains(.loseVoters) { kinds.removeAll { $0 == .batches } }
-        self.storesHints = hintLot < (actions.contains(.truncate) || actions.contains(.grace) ? 3 : 2)
+        self.storesHints = hintChoice < (actions.contains(.truncate) || actions.contains(.grace) ? 3 : 2)
         self.layout = layout
         self.actions = actions
         self.workloads = options.workloads ?? Array(kinds.prefix(2))

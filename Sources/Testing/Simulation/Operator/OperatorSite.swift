@@ -15,7 +15,7 @@ import SimulatedHost
 final class OperatorSite: @unchecked Sendable {
     let cluster: SimulatedCluster
     let console: OperatorConsole
-    let keeper: SimulatedNodeSupervisor
+    let supervisor: SimulatedNodeSupervisor
     let traffic: ClientTraffic
     let clock: HistoryClock
     /// For the operator's own reads and writes.
@@ -42,12 +42,12 @@ final class OperatorSite: @unchecked Sendable {
 
     init(
         _ plan: OperatorPlan, _ cluster: SimulatedCluster, _ console: OperatorConsole,
-        _ keeper: SimulatedNodeSupervisor,
+        _ supervisor: SimulatedNodeSupervisor,
         _ traffic: ClientTraffic, _ clock: HistoryClock, _ generator: inout SeededGenerator
     ) throws {
         self.cluster = cluster
         self.console = console
-        self.keeper = keeper
+        self.supervisor = supervisor
         self.traffic = traffic
         self.clock = clock
         self.client = WorkloadClient(0, cluster, generator.split(), timeout: .seconds(5))
@@ -109,10 +109,10 @@ final class OperatorSite: @unchecked Sendable {
     func whileDown(_ nodes: [Int], _ body: () async throws -> Void) async throws {
         guard !nodes.isEmpty else { return try await body() }
         console.note("kill \(OperatorConsole.names(nodes))")
-        for node in nodes { keeper.hold(node) { $0.kill() } }
+        for node in nodes { supervisor.hold(node) { $0.kill() } }
         try await body()
         console.note("start \(OperatorConsole.names(nodes))")
-        for node in nodes { keeper.release(node) }
+        for node in nodes { supervisor.release(node) }
     }
 
     // MARK: Routines
@@ -123,7 +123,7 @@ final class OperatorSite: @unchecked Sendable {
         if holdingHints ?? generator.oneIn(2) { try await pauseHints() }
         let node: Int = generator.pick(cluster.present)
         try await whileDown([node]) {
-            await console.rest(milliseconds: 2_000 + generator.below(2_000))
+            await console.sleep(milliseconds: 2_000 + generator.below(2_000))
             for _ in 0..<8 { await traffic.ledger.insert(.quorum, at: console.someNode(), client) }
         }
         try await console.waitForStableRing()
@@ -154,7 +154,7 @@ final class OperatorSite: @unchecked Sendable {
     /// Lets time pass without clients, which costs little CPU time.
     func idle(milliseconds: Int) async throws {
         console.note("idle for \(milliseconds) ms")
-        try await traffic.paused { await console.rest(milliseconds: milliseconds) }
+        try await traffic.paused { await console.sleep(milliseconds: milliseconds) }
     }
 
     /// Whether every QUORUM write and the majority of the metadata voters survive the loss of `count` nodes.

@@ -53,7 +53,7 @@ struct OperatorViews {
             for view in views {
                 var difference: [String] = try await difference(view)
                 for seconds in [1, 4, 10, 15, 30, 60, 60, 120] where !difference.isEmpty {
-                    await site.console.rest(milliseconds: seconds * 1_000)
+                    await site.console.sleep(milliseconds: seconds * 1_000)
                     difference = try await self.difference(view)
                 }
                 if difference.isEmpty { continue }

@@ -107,7 +107,7 @@ struct RingActions {
         try await site.traffic.paused {
             let node: Int = try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: false)
             try await console.waitForStableRing()
-            await console.rest(milliseconds: OperatorSite.cleanupMilliseconds)
+            await console.sleep(milliseconds: OperatorSite.cleanupMilliseconds)
             try await site.compact()
             try await console.underFaults { try await decommission([node]) }
             try await console.waitForStableRing()
@@ -117,9 +117,9 @@ struct RingActions {
 
     /// Decommissions one node, or two concurrently. If no node can be spared, one joins first.
     func decommission() async throws {
-        try await makeNodeDispensable()
-        var leaving: [Int] = [site.generator.pick(dispensableNodes())]
-        let others: [Int] = dispensableNodes(besides: leaving)
+        try await makeNodeRemovable()
+        var leaving: [Int] = [site.generator.pick(removableNodes())]
+        let others: [Int] = removableNodes(besides: leaving)
         if !others.isEmpty, site.generator.oneIn(2) { leaving.append(site.generator.pick(others)) }
         let firstID: UUID? = cluster.nodes[leaving[0]].running?.hostID
         if site.generator.oneIn(4) { try await checkThatWaitIsExplained(leaving[0]) }
@@ -128,8 +128,8 @@ struct RingActions {
 
     /// Removes a dead node. With one replica, the command must be rejected, and the node returns.
     func remove() async throws {
-        try await makeNodeDispensable()
-        let node: Int = site.generator.pick(dispensableNodes())
+        try await makeNodeRemovable()
+        let node: Int = site.generator.pick(removableNodes())
         guard site.survivesLoss(of: 1) else { return try await checkThatRemovalIsRefused(node) }
         try await site.prepareForLoss()
         let ids: [UUID] = destroy([node])
@@ -146,8 +146,8 @@ struct RingActions {
         console.note(
             "removenode --force: \(await begin("/ring/removenode", [("node", "\(id)"), ("force", "true")], at: driver))"
         )
-        await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
-        try await site.whileDown([driver]) { await console.rest(milliseconds: 200) }
+        await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
+        try await site.whileDown([driver]) { await console.sleep(milliseconds: 200) }
         try await removeNode(id)
     }
 
@@ -199,7 +199,7 @@ struct RingActions {
         }
     }
 
-    func dispensableNodes(besides leaving: [Int] = []) -> [Int] {
+    func removableNodes(besides leaving: [Int] = []) -> [Int] {
         let staying: [Int] = cluster.present.filter { !leaving.contains($0) }
         guard staying.count > OperatorSite.minimumNodeCount else { return [] }
         return staying.filter { node in
@@ -208,8 +208,8 @@ struct RingActions {
         }
     }
 
-    func makeNodeDispensable() async throws {
-        guard dispensableNodes().isEmpty else { return }
+    func makeNodeRemovable() async throws {
+        guard removableNodes().isEmpty else { return }
         try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: true)
         try await console.waitForStableRing()
     }
@@ -239,9 +239,9 @@ struct RingActions {
         try await console.wait(until: "decommission ends") {
             for (node, id) in leaving where hasLeft(id) { site.retire(node) }
             leaving.removeAll { hasLeft($0.id) }
-            var obstacles: [String] = []
-            for (node, _) in leaving { obstacles.append(await begin("/ring/decommission", [], at: node)) }
-            return obstacles.isEmpty ? nil : obstacles.joined(separator: "; ")
+            var waitReasons: [String] = []
+            for (node, _) in leaving { waitReasons.append(await begin("/ring/decommission", [], at: node)) }
+            return waitReasons.isEmpty ? nil : waitReasons.joined(separator: "; ")
         }
     }
 
@@ -276,7 +276,7 @@ struct RingActions {
                 _ = await begin("/ring/decommission", [], at: node)
                 var silentCount = 0
                 for _ in 0..<4 {
-                    await console.rest(milliseconds: 5_000)
+                    await console.sleep(milliseconds: 5_000)
                     let changes = try await console.ringChanges(at: node)
                     if changes.contains(where: { $0.waitsFor.isEmpty }) { silentCount += 1 }
                 }

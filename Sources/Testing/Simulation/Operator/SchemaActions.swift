@@ -13,12 +13,12 @@ struct SchemaActions {
     /// Truncates while hints to a replica are in flight and are delayed until after the truncation.
     func truncate() async throws {
         let lagging: Int = try await site.letReplicaFallBehind(holdingHints: true)
-        await console.rest(milliseconds: 2_000)
+        await console.sleep(milliseconds: 2_000)
         let sender: Int = console.someNode(avoiding: [lagging])
         try await wipe("TRUNCATE", isKnownAtOnce: true) { workload in
             console.delayMessages(from: sender, to: lagging)
             try await site.resumeHints()
-            await console.rest(milliseconds: site.generator.below(400))
+            await console.sleep(milliseconds: site.generator.below(400))
             for table in workload.tableNames {
                 try await console.execute("TRUNCATE \(table)", avoiding: [sender, lagging])
             }
@@ -41,7 +41,7 @@ struct SchemaActions {
             console.note("suspend node\(paused + 1)")
             site.cluster.nodes[paused].machine.suspend()
             for text in statements { try await console.execute(text, avoiding: absent) }
-            await console.rest(milliseconds: 200)
+            await console.sleep(milliseconds: 200)
             site.cluster.nodes[paused].machine.resume()
         }
     }
@@ -95,7 +95,7 @@ struct SchemaActions {
         try await site.compact()
         if site.generator.oneIn(3) { try await console.execute("ALTER TABLE ledger WITH gc_grace_seconds = 864000") }
         try await site.resumeHints()
-        await console.rest(milliseconds: 2_000)
+        await console.sleep(milliseconds: 2_000)
     }
 
     /// Empties the ledger while clients use it, or empties the tables of another workload and restarts that workload.
@@ -153,7 +153,7 @@ struct SchemaActions {
             group.addTask {
                 for _ in 0..<4 { await site.traffic.ledger.insert(.quorum, at: node, site.client) }
             }
-            await site.console.rest(milliseconds: 20)
+            await site.console.sleep(milliseconds: 20)
             site.cluster.nodes[node].machine.resume()
         }
     }

@@ -45,7 +45,7 @@ struct StorageActions {
     func loseLog() async throws {
         guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
         try await site.prepareForLoss()
-        await console.rest(milliseconds: 2_000)
+        await console.sleep(milliseconds: 2_000)
         try await lose(on: site.pickNodes(1)) { node in
             let disk: SimulatedDisk = cluster.nodes[node].machine.disk
             for path in disk.files(under: "/data/commitlog").reversed() where path.hasSuffix(".log") {
@@ -81,19 +81,19 @@ struct StorageActions {
         try await site.whileDown(nodes) {
             for node in nodes { destroyData(node) }
             // No write that the node has acknowledged may still be waiting for its quorum when the node heals.
-            await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
+            await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
         }
-        let failureCount: Int = site.keeper.failedStarts.count
+        let failureCount: Int = site.supervisor.failedStarts.count
         var refusing: [Int] = []
         try await console.wait(until: "the nodes start or refuse to") {
             refusing = nodes.filter { !cluster.nodes[$0].isUp }
-            let hasGivenUp: Bool = site.keeper.failedStarts.count >= failureCount + StorageActions.startAttemptCount
+            let hasGivenUp: Bool = site.supervisor.failedStarts.count >= failureCount + StorageActions.startAttemptCount
             return refusing.isEmpty || hasGivenUp ? nil : "\(OperatorConsole.names(refusing)) is starting"
         }
         if refusing.isEmpty || nodes.count > 1 {
             try await console.underFaults { for node in nodes { _ = await ledger.scan(.one, at: node, site.client) } }
         } else {
-            console.note(site.keeper.failedStarts.last ?? "")
+            console.note(site.supervisor.failedStarts.last ?? "")
             ledger.releaseUnreplicatedRows()
             try await RingActions(site: site).replace(refusing)
         }
@@ -150,11 +150,11 @@ struct StorageActions {
             var counts: [String] = []
             // A repair can itself write SSTables, which need the next repair. Nodes recheck tables once a minute.
             for _ in 0..<3 {
-                await console.rest(milliseconds: LedgerWorkload.propagationMilliseconds + 4_000)
+                await console.sleep(milliseconds: LedgerWorkload.propagationMilliseconds + 4_000)
                 try await site.repair()
                 try await console.command(.work, "/flush", [("tables", "sim.series")])
                 for _ in 0..<7 {
-                    await console.rest(milliseconds: 10_000)
+                    await console.sleep(milliseconds: 10_000)
                     counts = try await remainingSeries()
                     if counts.isEmpty { return }
                 }

@@ -14,8 +14,8 @@ struct UnusualRingActions {
     func abort() async throws {
         site.traffic.expectRecovery()
         let variant: Int = site.generator.below(site.survivesLoss(of: 1) ? 3 : 2)
-        if variant > 0 { try await ring.makeNodeDispensable() }
-        let node: Int = site.generator.pick(variant > 0 ? ring.dispensableNodes() : site.cluster.present)
+        if variant > 0 { try await ring.makeNodeRemovable() }
+        let node: Int = site.generator.pick(variant > 0 ? ring.removableNodes() : site.cluster.present)
         guard let id = site.cluster.nodes[node].running?.hostID else { return site.skip("the node is down") }
         site.hasMovedRanges = true
         switch variant {
@@ -45,11 +45,11 @@ struct UnusualRingActions {
         try await console.underFaults {
             if behindReplication { try await ring.changeOneFactor() }
             console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: driver))")
-            await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
+            await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
             console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: driver))")
         }
         // A command with an unknown outcome may still be in flight.
-        await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
+        await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
         try await console.wait(until: "the change ends") {
             // Only its driver knows of a change that is waiting to start.
             let isDriving: Bool = driver == subject.node && !ring.hasLeft(subject.id)
@@ -72,7 +72,7 @@ struct UnusualRingActions {
         // A sole replica that joins without its changes expires all positions.
         if site.replicaCount == 1, site.traffic.workloads.contains(where: { $0 is ChangeWorkload }) { return }
         if assassinates {
-            try await ring.makeNodeDispensable()
+            try await ring.makeNodeRemovable()
             try await site.prepareForLoss()
         }
         try await site.traffic.paused {
@@ -82,7 +82,7 @@ struct UnusualRingActions {
     }
 
     private func assassinate() async throws {
-        for id in ring.destroy([site.generator.pick(ring.dispensableNodes())]) {
+        for id in ring.destroy([site.generator.pick(ring.removableNodes())]) {
             console.note("assassinate \(id)")
             try await console.underFaults(seconds: RingActions.removalSeconds) {
                 try await console.wait(until: "assassinate ends") {

@@ -13,7 +13,7 @@ package final class BackupRun: @unchecked Sendable {
     private let plan: BackupRunPlan
     private let cluster: SimulatedCluster
     private let clock: HistoryClock
-    private let keeper: SimulatedNodeSupervisor
+    private let supervisor: SimulatedNodeSupervisor
     private let driver: FaultDriver
     private let mover: RingMover?
     private let console: OperatorConsole
@@ -39,8 +39,8 @@ package final class BackupRun: @unchecked Sendable {
         self.cluster = try SimulatedCluster(
             seed: seed, shape: plan.shape, shardCount: plan.shardCount, settings: BackupRun.settings(seed, options))
         self.clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
-        self.keeper = SimulatedNodeSupervisor(cluster, clock)
-        self.driver = FaultDriver(cluster, keeper, clock)
+        self.supervisor = SimulatedNodeSupervisor(cluster, clock)
+        self.driver = FaultDriver(cluster, supervisor, clock)
         self.mover =
             plan.spareCount == 0
             ? nil : RingMover(cluster, plan.shape, clock, generator.split(), spareCount: plan.spareCount)
@@ -98,12 +98,12 @@ package final class BackupRun: @unchecked Sendable {
         await write(40, session.client)
         try await console.execute(plan.schedule)
         await withTaskGroup(of: Void.self) { group in
-            group.addTask { [self] in await keeper.run() }
+            group.addTask { [self] in await supervisor.run() }
             await workUnderFaults()
             do {
                 if violations.isEmpty { try await finish(session) }
             } catch { record(error) }
-            keeper.stop()
+            supervisor.stop()
         }
     }
 
@@ -129,20 +129,20 @@ package final class BackupRun: @unchecked Sendable {
             }
             let (backups, restores): (BackupSession, BackupSession) = (makeSession(), makeSession())
             repeating { [self] in try await backUpOrDrop(backups) }
-            repeating { [self] in try await restoreSomething(restores) }
+            repeating { [self] in try await runRandomRestore(restores) }
             repeating { [self] in
-                await console.rest(milliseconds: BackupRunPlan.copySeconds * 1_000)
+                await console.sleep(milliseconds: BackupRunPlan.copySeconds * 1_000)
                 copyBucket()
             }
             start { [self] in await mover?.run { areFaultsOver } }
             start { [self] in
                 guard let delay = plan.truncationMilliseconds else { return }
-                await console.rest(milliseconds: delay)
+                await console.sleep(milliseconds: delay)
                 try await workload.truncate(console)
             }
             let end: Int64 = nowMilliseconds + Int64(options.lengthMilliseconds)
             await driver.run(plan.faults)
-            await console.rest(milliseconds: Int(max(0, end - nowMilliseconds)))
+            await console.sleep(milliseconds: Int(max(0, end - nowMilliseconds)))
             driver.heal()
             areFaultsOver = true
         }
@@ -151,12 +151,12 @@ package final class BackupRun: @unchecked Sendable {
     private func write(_ count: Int, _ client: WorkloadClient) async {
         for _ in 0..<count {
             await workload.act(client)
-            await client.rest(60)
+            await client.sleep(60)
         }
     }
 
     private func backUpOrDrop(_ session: BackupSession) async throws {
-        await session.client.rest(4_000)
+        await session.client.sleep(4_000)
         if areFaultsOver { return }
         let copied: Int64 = nowMilliseconds - Int64(BackupRunPlan.copySeconds * 1_000)
         if generator.oneIn(2),
@@ -176,7 +176,7 @@ package final class BackupRun: @unchecked Sendable {
             "BACKUP KEYSPACE sim TO \(BackupSession.url) WITH detached = true AND incremental = \(!generator.oneIn(4))"
         guard let id = try await session.submit(statement) else { return nil }
         if isCancelled {
-            await session.client.rest(300)
+            await session.client.sleep(300)
             _ = try await session.submit("CANCEL BACKUP JOB '\(id)'")
         }
         guard try await session.outcome(of: id)?.hasSucceeded == true else { return nil }
@@ -190,8 +190,8 @@ package final class BackupRun: @unchecked Sendable {
         return .backup(id, milliseconds: listed)
     }
 
-    private func restoreSomething(_ session: BackupSession) async throws {
-        await session.client.rest(1_000)
+    private func runRandomRestore(_ session: BackupSession) async throws {
+        await session.client.sleep(1_000)
         try await trials.last?.probe()
         let backups: [RestorePoint] = try await session.listing().compactMap { entry in
             entry.id.map { .backup($0, milliseconds: entry.milliseconds) }
@@ -219,7 +219,7 @@ package final class BackupRun: @unchecked Sendable {
         try await console.wait(until: "ring changes end") { mover?.isSettled == false ? "the ring is changing" : nil }
         try await console.waitForStableRing()
         try await session.waitForJobs()
-        await console.rest(milliseconds: BackupRun.quietMilliseconds)
+        await console.sleep(milliseconds: BackupRun.quietMilliseconds)
         for trial in trials { try await trial.audit() }
         guard let backup = try await backUp(session) else {
             throw session.failure(.backupJobsSucceed, "BACKUP", "it fails without faults")

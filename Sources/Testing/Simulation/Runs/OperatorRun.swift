@@ -27,15 +27,15 @@ package final class OperatorRun: @unchecked Sendable {
         let cluster = try SimulatedCluster(
             seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, settings: settings)
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
-        let keeper = SimulatedNodeSupervisor(cluster, clock)
-        let driver = FaultDriver(cluster, keeper, clock)
+        let supervisor = SimulatedNodeSupervisor(cluster, clock)
+        let driver = FaultDriver(cluster, supervisor, clock)
         // Datacenters are added and removed, so the workloads are unaware of them and use QUORUM and SERIAL.
         let shape = ClusterShape(nodeCount: plan.machineCount, copyCount: 1)
         let traffic = ClientTraffic(cluster, clock, &generator, kinds: plan.workloads) {
             SimulationRun.make($0, clock, cluster, driver, shape, FaultPlan([]))
         }
         let console = OperatorConsole(cluster, driver, clock, generator.split(), hasFaults: options.hasFaults)
-        self.site = try OperatorSite(plan, cluster, console, keeper, traffic, clock, &generator)
+        self.site = try OperatorSite(plan, cluster, console, supervisor, traffic, clock, &generator)
         self.plan = plan
         self.driver = driver
         self.keepsLines = options.keepsLines
@@ -78,9 +78,9 @@ package final class OperatorRun: @unchecked Sendable {
         try await views?.create()
         console.note("hinted handoff is \(plan.storesHints ? "on" : "off"), nodes have \(plan.shardCount) shards")
         try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { [self] in await site.keeper.run() }
+            group.addTask { [self] in await site.supervisor.run() }
             group.addTask { [self] in await site.traffic.run() }
-            defer { site.keeper.stop() }
+            defer { site.supervisor.stop() }
             var failure: (any Error)?
             do {
                 for (index, action) in plan.actions.enumerated() {
@@ -101,7 +101,7 @@ package final class OperatorRun: @unchecked Sendable {
         driver.tables = try rows.compactMap { try $0[0, as: UUID.self] }
         // This also gives the operator's client a connection to every node.
         for node in site.cluster.present { await site.traffic.ledger.insert(.all, at: node, site.client) }
-        await console.rest(milliseconds: 2_000)
+        await console.sleep(milliseconds: 2_000)
         // `truncate` and `grace` arrange this themselves.
         let fallsBehind: Bool = action == .replication || site.generator.oneIn(2)
         if fallsBehind, action != .truncate, action != .grace { try await site.letReplicaFallBehind() }
@@ -109,10 +109,10 @@ package final class OperatorRun: @unchecked Sendable {
         let hinted: HintedWrites = HintedWrites(site: site, action: action)
         let mustSurvive: Bool = writesAtAny ? try await hinted.write() : false
         // Views block these actions, so drop them and rebuild them afterward, under load.
-        let obstacles: OperatorViews? = action == .recreate || action == .columns ? views : nil
-        try await obstacles?.drop()
+        let blockingViews: OperatorViews? = action == .recreate || action == .columns ? views : nil
+        try await blockingViews?.drop()
         try await perform(action)
-        if let obstacles { try await console.underFaults { try await obstacles.create() } }
+        if let blockingViews { try await console.underFaults { try await blockingViews.create() } }
         try await site.resumeHints()
         try await console.waitForStableRing()
         if console.mayRetainRanges {
@@ -125,7 +125,7 @@ package final class OperatorRun: @unchecked Sendable {
         case 0: try await site.idle(milliseconds: OperatorSite.cleanupMilliseconds)
         case 1, 2: try await console.command(.work, "/cleanup")
         case 3: try await site.compact()
-        default: await console.rest(milliseconds: 1_000)
+        default: await console.sleep(milliseconds: 1_000)
         }
         try await site.audit(site.traffic.ledger, at: [.quorum])
         if mustSurvive { try await hinted.audit() }

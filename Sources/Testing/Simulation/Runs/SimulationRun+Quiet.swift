@@ -9,17 +9,17 @@ extension SimulationRun {
     private static let hintMilliseconds = 20_000
     private static let tryCount = 40
     /// More attempts for ring changes, because a permanently dead node takes a while to be marked as down.
-    private static let ringTryCount = 240
+    private static let ringAttemptLimit = 240
 
     func settle() async {
         driver.heal()
-        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringTryCount, { mover.isSettled })
+        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringAttemptLimit, { mover.isSettled })
         {
             return
         }
         guard await waitForNodes() else { return }
         clock.note("all nodes are up")
-        await rest(milliseconds: SimulationRun.hintMilliseconds)
+        await sleep(milliseconds: SimulationRun.hintMilliseconds)
         let client: WorkloadClient = clients[0]
         // If no process was terminated, hints alone must have updated all replicas. This excludes ring changes, because
         // a hint is not delivered to a node that takes over from its target.
@@ -41,14 +41,14 @@ extension SimulationRun {
 
     private func waitForNodes() async -> Bool {
         for _ in 0..<600 {
-            if keeper.areAllUp { return true }
-            await rest(milliseconds: 100)
+            if supervisor.areAllUp { return true }
+            await sleep(milliseconds: 100)
         }
         let down: [String] = cluster.present.map { cluster.nodes[$0] }.filter { !$0.isUp }.map(\.machine.name)
         violations.append(
             Violation(
                 .clusterRecovers, subject: down.joined(separator: ", "), reason: "the nodes do not start",
-                history: keeper.failedStarts.suffix(5) + cluster.nodes.flatMap { $0.isUp ? [] : $0.logLines.suffix(5) })
+                history: supervisor.failedStarts.suffix(5) + cluster.nodes.flatMap { $0.isUp ? [] : $0.logLines.suffix(5) })
         )
         return false
     }
@@ -58,7 +58,7 @@ extension SimulationRun {
     ) async -> Bool {
         for _ in 0..<tries {
             if await body() { return true }
-            await rest(milliseconds: 500)
+            await sleep(milliseconds: 500)
         }
         violations.append(
             Violation(

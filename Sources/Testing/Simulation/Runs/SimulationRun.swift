@@ -39,7 +39,7 @@ package final class SimulationRun: @unchecked Sendable {
     package let plan: FaultPlan
     let options: RunOptions
     let clock: HistoryClock
-    let keeper: SimulatedNodeSupervisor
+    let supervisor: SimulatedNodeSupervisor
     let driver: FaultDriver
     /// Nil if the run has no ring changes.
     let mover: RingMover?
@@ -78,11 +78,11 @@ package final class SimulationRun: @unchecked Sendable {
             &generator, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
         var plan: FaultPlan = options.plan ?? drawn
         var corruptionGenerator = SeededGenerator(seed: seed ^ 0xDA3A_6ED0_F11E_5EED)
-        let isDamaging: Bool =
+        let corruptsFiles: Bool =
             options.injectsCorruption
             ?? (corruptionGenerator.oneIn(5) && options.plan == nil && options.nodeCount == nil
                 && options.layout == nil)
-        if isDamaging, shape.survivesLoss, spareCount == 0 {
+        if corruptsFiles, shape.survivesLoss, spareCount == 0 {
             plan = plan.addingCorruption(
                 &corruptionGenerator, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
         }
@@ -95,19 +95,19 @@ package final class SimulationRun: @unchecked Sendable {
         self.cluster = cluster
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         self.clock = clock
-        self.keeper = SimulatedNodeSupervisor(cluster, clock)
+        self.supervisor = SimulatedNodeSupervisor(cluster, clock)
         self.mover =
             spareCount == 0
             ? nil
             : RingMover(cluster, shape, clock, SeededGenerator(seed: seed ^ 0x4164_6421), spareCount: spareCount)
-        let driver = FaultDriver(cluster, keeper, clock)
+        let driver = FaultDriver(cluster, supervisor, clock)
         self.driver = driver
         // The weighted list follows the order of the kinds.
-        let made: [(kind: WorkloadKind, workload: any Workload)] = WorkloadKind.allCases.filter(kinds.contains).map {
+        let selected: [(kind: WorkloadKind, workload: any Workload)] = WorkloadKind.allCases.filter(kinds.contains).map {
             ($0, SimulationRun.make($0, clock, cluster, driver, shape, plan))
         }
-        self.workloads = made.map(\.workload)
-        self.weightedWorkloads = made.flatMap { Array(repeating: $0.workload, count: $0.kind.weight) }
+        self.workloads = selected.map(\.workload)
+        self.weightedWorkloads = selected.flatMap { Array(repeating: $0.workload, count: $0.kind.weight) }
         self.rows = workloads.compactMap { $0 as? RowWorkload }
         self.schema = workloads.lazy.compactMap { $0 as? SchemaWorkload }.first
         for number in 1...max(1, options.clientCount) {
@@ -136,7 +136,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .truncation: return ScanWorkload(clock, .truncating, settlingMilliseconds: settling)
         case .indexes: return ScanWorkload(clock, .indexed, settlingMilliseconds: settling)
         case .search: return ScanWorkload(clock, .searched, settlingMilliseconds: settling)
-        case .columns: return ColumnWorkload(clock, learningMilliseconds: settling)
+        case .columns: return ColumnWorkload(clock, propagationMilliseconds: settling)
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
         case .cancels: return CancelWorkload(clock, cluster)
         case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
@@ -194,13 +194,13 @@ package final class SimulationRun: @unchecked Sendable {
         try await makeSchema()
         clock.note("the cluster is ready")
         await withTaskGroup(of: Void.self) { group in
-            group.addTask { [self] in await keeper.run() }
+            group.addTask { [self] in await supervisor.run() }
             if let mover { group.addTask { [self] in await mover.run { self.isStopping } } }
             group.addTask { [self] in
                 await withTaskGroup(of: Void.self) { inner in
                     for client in clients { inner.addTask { await self.work(client) } }
                     inner.addTask { await self.driver.run(self.plan) }
-                    inner.addTask { await self.rest(milliseconds: self.options.lengthMilliseconds) }
+                    inner.addTask { await self.sleep(milliseconds: self.options.lengthMilliseconds) }
                     // The clients continue until both the faults and the configured duration have ended.
                     var left: Int = 2
                     for await _ in inner {
@@ -209,13 +209,13 @@ package final class SimulationRun: @unchecked Sendable {
                     }
                 }
                 await settle()
-                keeper.stop()
+                supervisor.stop()
             }
         }
         for client in clients { client.close() }
     }
 
-    func rest(milliseconds: Int) async {
+    func sleep(milliseconds: Int) async {
         try? await cluster.clients.sleep(for: .milliseconds(milliseconds))
     }
 
@@ -243,7 +243,7 @@ package final class SimulationRun: @unchecked Sendable {
             if let schema, client.number == 1, weightedWorkloads.isEmpty || client.generator.oneIn(12) {
                 await schema.act(client)
             }
-            await client.rest(40)
+            await client.sleep(40)
         }
     }
 }

@@ -13,7 +13,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
 
     private let cluster: SimulatedCluster
     private let recorder: HistoryRecorder<AccessStatement, AccessConfirmation>
-    private let visits: UserSessions
+    private let sessions: UserSessions
     private let settlingMilliseconds: Int
     private var directory = AccessDirectory()
     private let initial: AccessDirectory
@@ -23,7 +23,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster, settlingMilliseconds: Int) {
         self.cluster = cluster
         self.recorder = HistoryRecorder("roles", clock)
-        self.visits = UserSessions(clock, cluster)
+        self.sessions = UserSessions(clock, cluster)
         self.settlingMilliseconds = settlingMilliseconds
         self.initial = directory
     }
@@ -38,9 +38,9 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         let user: String = AccessDirectory.users[client.generator.below(AccessDirectory.users.count)]
         let right: AccessPermission = AccessDirectory.permissions[
             client.generator.below(AccessDirectory.permissions.count)]
-        let way: Int = client.generator.below(5)
+        let variant: Int = client.generator.below(5)
         if client.generator.oneIn(8) { logIn(user, at: node, client, stays: false) }
-        if await visits.use(right, user, at: node, client, way: way) { return }
+        if await sessions.use(right, user, at: node, client, variant: variant) { return }
         if directory.admits(user) || client.generator.oneIn(10) { logIn(user, at: node, client, stays: true) }
     }
 
@@ -52,28 +52,28 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
             }
             return false
         }
-        guard visits.isQuiet else { return false }
+        guard sessions.isQuiet else { return false }
         for node in cluster.present {
             for user in AccessDirectory.users {
-                for right in AccessDirectory.permissions { await visits.use(right, user, at: node, client, way: 2) }
+                for right in AccessDirectory.permissions { await sessions.use(right, user, at: node, client, variant: 2) }
             }
         }
-        visits.close()
+        sessions.close()
         return true
     }
 
     package func violations() -> [Violation] {
         let checker = AccessChecker(
             recorder.history(of: 0), initial: initial.facts, groups: AccessDirectory.groups,
-            nodes: 1...cluster.nodes.count, troubles: cluster.faultTimeline, settlingMilliseconds: settlingMilliseconds)
-        return checker.violation(visits.attempts).map { [$0] } ?? []
+            nodes: 1...cluster.nodes.count, faultTimeline: cluster.faultTimeline, settlingMilliseconds: settlingMilliseconds)
+        return checker.violation(sessions.attempts).map { [$0] } ?? []
     }
 
     /// Logs in, usually with the newest password and occasionally with an older one.
     private func logIn(_ user: String, at node: Int, _ client: WorkloadClient, stays: Bool) {
         var password: Int = directory.password(of: user)
         if password < 1 || client.generator.oneIn(6) { password = 1 + client.generator.below(max(1, password)) }
-        visits.logIn(user, password: password, at: node, client: client.number, stays: stays)
+        sessions.logIn(user, password: password, at: node, client: client.number, stays: stays)
     }
 
     private func administer(_ client: WorkloadClient) async {

@@ -22,8 +22,8 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
     private var checkCount = 0
 
     /// The batches of an era share a few partitions. Each new era uses new ones, so that reads stay small.
-    private static let partitionsOfEra = 4
-    private static let batchesOfEra = 12
+    private static let partitionsPerEra = 4
+    private static let batchesPerEra = 12
     /// The number of final checks before a partial batch counts as a violation. Batch log replay may have to wait for
     /// clocks that were set back.
     private static let checkLimit = 36
@@ -41,16 +41,16 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         if client.generator.oneIn(2) {
             await write(client)
         } else {
-            let era: Int = max(0, batches.count - 1) / BatchWorkload.batchesOfEra
+            let era: Int = max(0, batches.count - 1) / BatchWorkload.batchesPerEra
             await read(
-                era * BatchWorkload.partitionsOfEra + client.generator.below(BatchWorkload.partitionsOfEra), client)
+                era * BatchWorkload.partitionsPerEra + client.generator.below(BatchWorkload.partitionsPerEra), client)
         }
     }
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         finalReadings = [:]
-        let eras: Int = (batches.count + BatchWorkload.batchesOfEra - 1) / BatchWorkload.batchesOfEra
-        for partition in 0..<(eras * BatchWorkload.partitionsOfEra) {
+        let eras: Int = (batches.count + BatchWorkload.batchesPerEra - 1) / BatchWorkload.batchesPerEra
+        for partition in 0..<(eras * BatchWorkload.partitionsPerEra) {
             guard let present = await read(partition, client) else { return false }
             for batch in batches where batch.partitions.contains(partition) {
                 finalReadings[batch.number, default: []].append(
@@ -85,24 +85,24 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
     }
 
     private static func key(_ batch: Int, _ partition: Int) -> Int {
-        batch * partitionsOfEra + partition % partitionsOfEra
+        batch * partitionsPerEra + partition % partitionsPerEra
     }
 
-    private static func number(of key: Int) -> Int { key / partitionsOfEra }
+    private static func number(of key: Int) -> Int { key / partitionsPerEra }
 
     // MARK: Requests
 
     private func write(_ client: WorkloadClient) async {
         let number: Int = batches.count
-        let era: Int = number / BatchWorkload.batchesOfEra
-        var partitions = Array(0..<BatchWorkload.partitionsOfEra)
+        let era: Int = number / BatchWorkload.batchesPerEra
+        var partitions = Array(0..<BatchWorkload.partitionsPerEra)
         partitions.shuffle(using: &client.generator)
-        partitions = partitions.prefix(2 + client.generator.below(BatchWorkload.partitionsOfEra - 1)).sorted().map {
-            era * BatchWorkload.partitionsOfEra + $0
+        partitions = partitions.prefix(2 + client.generator.below(BatchWorkload.partitionsPerEra - 1)).sorted().map {
+            era * BatchWorkload.partitionsPerEra + $0
         }
         let batch = Batch(number: number, partitions: partitions)
         batches.append(batch)
-        let earlier: [Batch] = batches.dropLast().filter { $0.number / BatchWorkload.batchesOfEra == era }
+        let earlier: [Batch] = batches.dropLast().filter { $0.number / BatchWorkload.batchesPerEra == era }
         let removed: Batch? =
             client.generator.oneIn(4) && !earlier.isEmpty ? earlier[client.generator.below(earlier.count)] : nil
         // Ordered timestamps ensure that the deletion is newer than the earlier batch's rows.

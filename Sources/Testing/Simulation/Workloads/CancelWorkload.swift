@@ -41,7 +41,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
             "SELECT /* \(clock.nextOperation()) */ \(isCount ? "count(*)" : "k") FROM sim.cancels \(clause)"
 
         async let pending: CancelChecker.Read = read(text, client, node)
-        await client.rest(exactly: .microseconds(1 + client.generator.below(300)))
+        await client.sleep(exactly: .microseconds(1 + client.generator.below(300)))
         let id: UUID? = await listed(client, node)?.first { $0.text == text }?.id
         var cancellation: CancelChecker.Cancellation = .notSent
         if let id { cancellation = await cancel(id, client, node) }

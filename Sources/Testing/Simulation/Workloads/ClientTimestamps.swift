@@ -22,8 +22,8 @@ final class ClientTimestamps: @unchecked Sendable {
     /// Returns a timestamp that is greater than all earlier ones from correct clocks.
     func nextInOrder() -> Int64 { unused(clock.wallMicroseconds) }
 
-    private func unused(_ wanted: Int64) -> Int64 {
-        var timestamp: Int64 = wanted
+    private func unused(_ preferred: Int64) -> Int64 {
+        var timestamp: Int64 = preferred
         while !used.insert(timestamp).inserted { timestamp += 1 }
         return timestamp
     }

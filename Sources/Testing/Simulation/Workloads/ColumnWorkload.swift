@@ -10,7 +10,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<ColumnAction, ColumnResult>
     private let clock: HistoryClock
     private let timestamps: ClientTimestamps
-    private let learningMilliseconds: Int
+    private let propagationMilliseconds: Int
     /// The drops of each alterable column.
     private var drops: [Int: [ColumnDrop]] = [:]
     /// Whether each column exists, as far as the client that alters them knows.
@@ -20,12 +20,12 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
     /// Column 0 is never dropped.
     private var columns: Range<Int> { 0..<(columnExists.count + 1) }
 
-    /// - Parameter learningMilliseconds: how long a node may take to learn of a schema change.
-    package init(_ clock: HistoryClock, learningMilliseconds: Int) {
+    /// - Parameter propagationMilliseconds: how long a node may take to learn of a schema change.
+    package init(_ clock: HistoryClock, propagationMilliseconds: Int) {
         self.recorder = HistoryRecorder("column", clock)
         self.clock = clock
         self.timestamps = ClientTimestamps(clock)
-        self.learningMilliseconds = learningMilliseconds
+        self.propagationMilliseconds = propagationMilliseconds
     }
 
     package var schema: [String] { ["CREATE TABLE altered (k int PRIMARY KEY, x0 bigint)"] }
@@ -45,7 +45,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
     }
 
     package func violations() -> [Violation] {
-        let checker = ColumnChecker(learningMilliseconds: learningMilliseconds)
+        let checker = ColumnChecker(propagationMilliseconds: propagationMilliseconds)
         return recorder.keys.compactMap { place in
             let column: Int = place % columns.count
             return checker.violation(

@@ -80,7 +80,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
 
     /// Returns the datacenter in which a register uses LOCAL_SERIAL, or nil if it uses SERIAL. Each datacenter gets one
     /// of every three registers.
-    private func home(of key: Int) -> String? {
+    private func homeDatacenter(of key: Int) -> String? {
         guard shape.isDatacenterAware, key % 3 > 0 else { return nil }
         return shape.datacenters[(key % 3 - 1) % shape.datacenters.count]
     }
@@ -92,7 +92,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
 
     @discardableResult
     private func perform(_ action: ConditionalRegister.Action, on key: Int, _ client: WorkloadClient) async -> Bool {
-        let home: String? = home(of: key)
+        let home: String? = homeDatacenter(of: key)
         let node: Int = home.map { client.nextNode(in: shape.nodes(in: $0)) } ?? client.nextNode()
         let ticket = recorder.begin(key, action, client: client.number, node: node + 1)
         var options = QueryOptions(consistency: home == nil ? .quorum : .localQuorum)

@@ -61,12 +61,12 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
         let clocks: [WallClockRecord] = self.clocks()
         return recorder.keys.compactMap { key in
             ExpiryChecker().violation(
-                recorder.history(of: key).compactMap { judged($0, clocks) }, of: "expiring row \(key)")
+                recorder.history(of: key).compactMap { withClockReadings($0, clocks) }, of: "expiring row \(key)")
         }
     }
 
     /// Adds the possible clock readings of its coordinator to an operation. Returns nil if they are unknown.
-    private func judged(
+    private func withClockReadings(
         _ operation: Operation<Action, RowResult>, _ clocks: [WallClockRecord]
     ) -> Operation<ExpiringAction, RowResult>? {
         let start: UInt64 = operation.invoked.nanoseconds

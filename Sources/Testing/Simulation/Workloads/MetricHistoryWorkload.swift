@@ -37,11 +37,11 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
     func act(_ client: WorkloadClient) async {
         guard clock.nanoseconds >= nextPollNanoseconds else { return }
         nextPollNanoseconds = clock.nanoseconds + Self.pollNanoseconds
-        let asked: Int = client.generator.pick(cluster.present)
-        guard let history: JSONValue = await history(at: asked) else { return }
+        let queriedNode: Int = client.generator.pick(cluster.present)
+        guard let history: JSONValue = await history(at: queriedNode) else { return }
         for node in cluster.present where found == nil {
             found = MetricHistoryChecker.violation(
-                ofOrder: series(of: node, in: history), of: "node\(node + 1), as node\(asked + 1) shows it")
+                ofOrder: series(of: node, in: history), of: "node\(node + 1), as node\(queriedNode + 1) shows it")
         }
     }
 
@@ -52,7 +52,7 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
             restart = (node, series(of: node, in: history), await takeDown(node, client))
         }
         guard let (node, stored, outage) = restart, cluster.nodes[node].isUp else { return false }
-        await client.rest(exactly: Self.resumeTime)
+        await client.sleep(exactly: Self.resumeTime)
         guard let history: JSONValue = await history(at: node) else { return false }
         if found == nil {
             found = MetricHistoryChecker.violation(
@@ -66,7 +66,7 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
     /// Stops a node, or cuts its power after it has saved. Returns the times for which it can have no samples.
     private func takeDown(_ node: Int, _ client: WorkloadClient) async -> Range<Int> {
         let losesPower: Bool = client.generator.oneIn(4)
-        if losesPower { await client.rest(exactly: Self.saveTime) }
+        if losesPower { await client.sleep(exactly: Self.saveTime) }
         // A clock that was ahead earlier has left samples in the future.
         let latest: Int64 = driver.clocks[node].seconds(from: 0, to: clock.nanoseconds)?.upperBound ?? 0
         let event: FaultEvent = FaultEvent(

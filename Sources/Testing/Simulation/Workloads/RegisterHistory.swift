@@ -4,7 +4,7 @@
 /// `Register` is all that a checker needs for a single row.
 package struct RegisterHistory: Sendable {
     private struct Register {
-        var begun: Int64 = 0
+        var lastStarted: Int64 = 0
         var acknowledged: Int64 = 0
     }
 
@@ -15,8 +15,8 @@ package struct RegisterHistory: Sendable {
 
     /// Returns the next value to write. The register may hold it from now on.
     package mutating func begin(_ key: Int32) -> Int64 {
-        registers[key, default: Register()].begun += 1
-        return registers[key]?.begun ?? 0
+        registers[key, default: Register()].lastStarted += 1
+        return registers[key]?.lastStarted ?? 0
     }
 
     /// Records that `value` was acknowledged. No smaller value may be read from now on.
@@ -34,9 +34,9 @@ package struct RegisterHistory: Sendable {
     /// - Parameter floor: the value of `floor` when the read started.
     package func fault(_ key: Int32, found: Int64?, floor: Int64) -> String? {
         let value: Int64 = found ?? 0
-        let begun: Int64 = registers[key]?.begun ?? 0
+        let lastStarted: Int64 = registers[key]?.lastStarted ?? 0
         if value < floor { return "register \(key) holds \(value), and \(floor) was acknowledged" }
-        if value > begun { return "register \(key) holds \(value), which nobody wrote" }
+        if value > lastStarted { return "register \(key) holds \(value), which nobody wrote" }
         return nil
     }
 

@@ -17,7 +17,7 @@ package final class RegisterLoad: @unchecked Sendable {
     package static let keyspace =
         "CREATE KEYSPACE load WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
     package static let table = "CREATE TABLE load.registers (key int PRIMARY KEY, value bigint, padding text)"
-    private static let keysOfAWriter: Int32 = 16
+    private static let keysPerWriter: Int32 = 16
 
     package init(_ cluster: SimulatedCluster, options: ConnectionOptions = ConnectionOptions()) {
         self.cluster = cluster
@@ -67,7 +67,7 @@ package final class RegisterLoad: @unchecked Sendable {
                 let select = try await connection.prepare("SELECT value FROM load.registers WHERE key = ?")
                 while !isStopping {
                     round += 1
-                    let key: Int32 = writer * RegisterLoad.keysOfAWriter + round % RegisterLoad.keysOfAWriter
+                    let key: Int32 = writer * RegisterLoad.keysPerWriter + round % RegisterLoad.keysPerWriter
                     try await change(key, connection, insert, select)
                 }
                 connection.close()

@@ -36,11 +36,11 @@ extension RowWorkload {
 
     /// Reads the first live row, which also shows that all rows before it are absent.
     private func readFirst(_ partition: Int, _ client: WorkloadClient) async {
-        let course: RequestRoute = chooseRoute(client, isRead: true)
-        let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, course, client)
+        let route: RequestRoute = chooseRoute(client, isRead: true)
+        let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, route, client)
         let answer = await client.send(
             nextSelection() + " LIMIT 1", [Int32(truncatingIfNeeded: partition)],
-            QueryOptions(consistency: course.level), to: course.node)
+            QueryOptions(consistency: route.level), to: route.node)
         guard case .done(let result) = answer, let found = try? rows(of: result) else {
             return recorder.forget(tickets, answer)
         }

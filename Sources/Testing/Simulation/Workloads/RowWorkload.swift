@@ -169,11 +169,11 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     }
 
     func begin(
-        _ keys: [Int], _ action: RowAction, _ course: RequestRoute, _ client: WorkloadClient
+        _ keys: [Int], _ action: RowAction, _ route: RequestRoute, _ client: WorkloadClient
     ) -> [HistoryRecorder<RowAction, RowResult>.Ticket] {
         keys.map { key in
-            let ticket = recorder.begin(key, action, client: client.number, node: course.node + 1)
-            domains[ticket.number] = course.domains
+            let ticket = recorder.begin(key, action, client: client.number, node: route.node + 1)
+            domains[ticket.number] = route.domains
             return ticket
         }
     }
@@ -225,14 +225,14 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         _ keys: [Int], _ action: RowAction, _ text: String, _ values: [(any CQLEncodable)?], _ timestamp: Int64,
         _ client: WorkloadClient
     ) async {
-        let course: RequestRoute = chooseRoute(client, isRead: false)
-        let tickets = begin(keys, action, course, client)
+        let route: RequestRoute = chooseRoute(client, isRead: false)
+        let tickets = begin(keys, action, route, client)
         if case .write(let value, _) = action { writeTimes[value] = timestamp }
-        var options = QueryOptions(consistency: course.level)
+        var options = QueryOptions(consistency: route.level)
         options.timestamp = timestamp
         let isPrepared: Bool = !client.generator.oneIn(8)
         recorder.settle(
-            tickets, await client.send(text, values, options, to: course.node, isPrepared: isPrepared), .acknowledged)
+            tickets, await client.send(text, values, options, to: route.node, isPrepared: isPrepared), .acknowledged)
     }
 
     /// Changes or reads the static row, or deletes a range of regular rows.
@@ -268,10 +268,10 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     // MARK: Reads
 
     private func readStatic(_ partition: Int, _ text: String, _ client: WorkloadClient) async {
-        let course: RequestRoute = chooseRoute(client, isRead: true)
-        let tickets = begin([key(partition, rowsOfPartition)], .read, course, client)
+        let route: RequestRoute = chooseRoute(client, isRead: true)
+        let tickets = begin([key(partition, rowsOfPartition)], .read, route, client)
         let answer = await client.send(
-            text, [Int32(truncatingIfNeeded: partition)], QueryOptions(consistency: course.level), to: course.node)
+            text, [Int32(truncatingIfNeeded: partition)], QueryOptions(consistency: route.level), to: route.node)
         guard case .done(let result) = answer else { return recorder.forget(tickets, answer) }
         var found = RowResult.absent
         if let row = result.rows.first(where: { _ in true }), let value = try? row[1, as: Int64.self],
@@ -283,11 +283,11 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     }
 
     private func read(_ partition: Int, _ row: Int, _ client: WorkloadClient) async {
-        let course: RequestRoute = chooseRoute(client, isRead: true)
-        let tickets = begin([key(partition, row)], .read, course, client)
+        let route: RequestRoute = chooseRoute(client, isRead: true)
+        let tickets = begin([key(partition, row)], .read, route, client)
         let values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: row)]
         let answer = await client.send(
-            nextSelection() + " AND c = ?", values, QueryOptions(consistency: course.level), to: course.node)
+            nextSelection() + " AND c = ?", values, QueryOptions(consistency: route.level), to: route.node)
         guard case .done(let result) = answer, let found = try? rows(of: result) else {
             return recorder.forget(tickets, answer)
         }
@@ -299,24 +299,24 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// - Returns: whether all pages were received.
     @discardableResult
     func scan(
-        _ partition: Int?, pageSize: Int32?, _ client: WorkloadClient, level wanted: Consistency? = nil
+        _ partition: Int?, pageSize: Int32?, _ client: WorkloadClient, level requestedLevel: Consistency? = nil
     ) async -> Bool {
-        var course: RequestRoute = chooseRoute(client, isRead: true)
-        if let wanted {
-            course = RequestRoute(node: course.node, nodes: course.nodes, level: wanted, domains: Set(allDomains))
+        var route: RequestRoute = chooseRoute(client, isRead: true)
+        if let requestedLevel {
+            route = RequestRoute(node: route.node, nodes: route.nodes, level: requestedLevel, domains: Set(allDomains))
         }
         let rowCount: Int = rowsOfPartition + (hasStatic ? 1 : 0)
         let keys: [Int] = (partition.map { $0...$0 } ?? 0...(partitionCount - 1)).flatMap { partition in
             (0..<rowCount).map { key(partition, $0) }
         }
-        let tickets = begin(keys, .read, course, client)
-        var options = QueryOptions(consistency: course.level)
+        let tickets = begin(keys, .read, route, client)
+        var options = QueryOptions(consistency: route.level)
         options.pageSize = pageSize
         let text: String = partition == nil ? selectAll : nextSelection()
         let values: [(any CQLEncodable)?] = partition.map { [Int32(truncatingIfNeeded: $0)] } ?? []
         var found: [Int: RowResult] = [:]
         var failure: String?
-        var node: Int = course.node
+        var node: Int = route.node
         repeat {
             switch await client.send(text, values, options, to: node) {
             case .done(let result):
@@ -326,7 +326,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
                 options.pagingState = result.pagingState
             case .refused(let reason), .unknown(let reason): failure = reason
             }
-            node = client.nextNode(in: course.nodes)
+            node = client.nextNode(in: route.nodes)
         } while failure == nil && options.pagingState != nil
         for ticket in tickets {
             if let failure {
@@ -344,8 +344,8 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         let hasTimes: Bool = result.rows.columns.count > (hasStatic ? 4 : 3)
         for row in result.rows {
             /// A value that was never written gets a timestamp that was never used.
-            func time(of value: Int64, at place: Int) throws -> Int64? {
-                hasTimes ? try row[place, as: Int64.self] : writeTimes[value] ?? 0
+            func time(of value: Int64, at columnIndex: Int) throws -> Int64? {
+                hasTimes ? try row[columnIndex, as: Int64.self] : writeTimes[value] ?? 0
             }
             guard let p = try row["p", as: Int32.self] else {
                 throw ClientError.malformedResponse("a row without its key")

@@ -13,7 +13,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         var exists = false
         var columns: [String] = []
         /// Whether the state is uncertain, because a change with an unknown outcome may still apply after known ones.
-        var isUnsure = false
+        var isUncertain = false
     }
 
     private let clock: HistoryClock
@@ -73,7 +73,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
                     history: lines.filter { !first.lines.contains($0) } + first.lines.filter { !lines.contains($0) }))
         }
         for number in tables.keys.sorted() {
-            guard let table = tables[number], !table.isUnsure else { continue }
+            guard let table = tables[number], !table.isUncertain else { continue }
             let name = "'t\(number)'"
             let isThere: Bool = first.lines.contains { $0.hasPrefix(name + " ") }
             if isThere != table.exists {
@@ -145,7 +145,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         case .done: change(&tables[number, default: Table()])
         case .refused: break
         case .unknown:
-            tables[number, default: Table()].isUnsure = true
+            tables[number, default: Table()].isUncertain = true
         }
     }
 

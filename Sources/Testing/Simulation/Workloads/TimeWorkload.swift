@@ -46,7 +46,7 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
             first = await write("INSERT INTO sim.times (v, k) VALUES (1, ?)", key, .own, client)
         }
         guard let first else { return }
-        if client.generator.oneIn(3) { await client.rest(exactly: .milliseconds(1_100)) }
+        if client.generator.oneIn(3) { await client.sleep(exactly: .milliseconds(1_100)) }
         let isDeletion: Bool = client.generator.oneIn(3)
         let text: String =
             isDeletion ? "DELETE FROM sim.times WHERE k = ?" : "UPDATE sim.times SET v = 2 WHERE k = ?"
@@ -57,7 +57,7 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
             second = await write(text, key, client.generator.oneIn(2) ? .sent : .own, client)
         }
         guard let second else { return }
-        await readBack(key, first, second, wanted: isDeletion ? nil : 2, client)
+        await readBack(key, first, second, expected: isDeletion ? nil : 2, client)
     }
 
     package func finalRead(_ client: WorkloadClient) async -> Bool { true }
@@ -75,18 +75,18 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         let node: Int = client.nextNode()
         var options = QueryOptions(consistency: .quorum)
         if time == .sent { options.timestamp = timestamps.nextInOrder() + ahead }
-        let began: UInt64 = clock.nanoseconds
+        let started: UInt64 = clock.nanoseconds
         let answer = await client.send(text, [Int32(truncatingIfNeeded: key)], options, to: node)
         guard case .done = answer else {
             clock.note("time \(key): \(time.rawValue) at node \(node + 1) → \(answer.summary)")
             return nil
         }
         clock.note("time \(key): \(time.rawValue) at node \(node + 1) → acknowledged: \(text)")
-        return WritePair.Write(time, node: node, began: began, ended: clock.nanoseconds)
+        return WritePair.Write(time, node: node, started: started, ended: clock.nanoseconds)
     }
 
     private func readBack(
-        _ key: Int, _ first: WritePair.Write, _ second: WritePair.Write, wanted: Int32?, _ client: WorkloadClient
+        _ key: Int, _ first: WritePair.Write, _ second: WritePair.Write, expected: Int32?, _ client: WorkloadClient
     ) async {
         let answer = await client.send(
             "SELECT v FROM sim.times WHERE k = ?", [Int32(truncatingIfNeeded: key)],
@@ -95,7 +95,7 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         let row: Row? = result.rows.first { _ in true }
         let value: Int32? = row.flatMap { try? $0["v", as: Int32.self] }
         clock.note("time \(key): read → \(value.map(String.init) ?? "nothing")")
-        pairs.append((key, WritePair(first, second, isSeen: value == wanted)))
+        pairs.append((key, WritePair(first, second, isSeen: value == expected)))
     }
 }
 

@@ -122,7 +122,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         _ request: (_ number: Int) -> Request
     ) async -> Bool {
         let (index, number): (Int, Int) = (history.count, clock.nextOperation())
-        history.append(Transaction(number, began: clock.now, appends: appends))
+        history.append(Transaction(number, started: clock.now, appends: appends))
         let group: Int = (reads + appends)[0] / Self.groupSize
         let home: String? =
             shape.isDatacenterAware && group % 3 < 2 ? shape.datacenters[group % 3 % shape.datacenters.count] : nil

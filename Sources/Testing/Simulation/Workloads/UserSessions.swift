@@ -19,7 +19,7 @@ final class UserSessions: @unchecked Sendable {
     private var connections: [SessionKey: CQLConnection] = [:]
     private var statements: [SessionKey: [String: PreparedStatement]] = [:]
     /// The persistent logins that are in progress.
-    private var arriving: Set<SessionKey> = []
+    private var pendingLogins: Set<SessionKey> = []
     private var loginCount = 0
     private let keyCount = 20
 
@@ -43,14 +43,14 @@ final class UserSessions: @unchecked Sendable {
     /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
     func logIn(_ user: String, password: Int, at node: Int, client: Int, stays: Bool) {
         let sessionKey = SessionKey(node: node, user: user)
-        if stays, !arriving.insert(sessionKey).inserted { return }
+        if stays, !pendingLogins.insert(sessionKey).inserted { return }
         loginCount += 1
         cluster.clients.host.background.run("log in", on: cluster.clients.host.loops[client % 2]) { [self] in
             let connection: CQLConnection? = await connect(sessionKey, password, client)
             if stays {
                 connections[sessionKey] = connection
                 statements[sessionKey] = nil
-                arriving.remove(sessionKey)
+                pendingLogins.remove(sessionKey)
             } else {
                 connection?.close()
             }
@@ -82,10 +82,10 @@ final class UserSessions: @unchecked Sendable {
 
     /// Reads or writes a table as a user.
     ///
-    /// - Parameter way: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
+    /// - Parameter variant: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
     /// - Returns: whether there was a connection and a response.
     @discardableResult
-    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool
+    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, variant: Int) async -> Bool
     {
         let sessionKey = SessionKey(node: node, user: user)
         guard let connection = connections[sessionKey], connection.isOpen else {
@@ -102,13 +102,13 @@ final class UserSessions: @unchecked Sendable {
         if right.isWrite { options.timestamp = 1 }
         var prepared: PreparedStatement?
         do {
-            if way > 1 { prepared = try await statement(text, sessionKey, connection) }
+            if variant > 1 { prepared = try await statement(text, sessionKey, connection) }
         } catch { return false }
         let ticket = begin(.use(user, right), sessionKey, client.number)
         do {
             if let prepared {
                 _ = try await connection.execute(prepared, values: values, options: options)
-            } else if way == 1, right.isWrite {
+            } else if variant == 1, right.isWrite {
                 _ = try await connection.batch(
                     [BatchStatement(text, values: values)], type: .unlogged, options: options)
             } else {
@@ -125,8 +125,8 @@ final class UserSessions: @unchecked Sendable {
     }
 
     func close() {
-        for place in connections.keys.sorted(by: { ($0.node, $0.user) < ($1.node, $1.user) }) {
-            connections[place]?.close()
+        for sessionKey in connections.keys.sorted(by: { ($0.node, $0.user) < ($1.node, $1.user) }) {
+            connections[sessionKey]?.close()
         }
         connections = [:]
     }
@@ -135,9 +135,9 @@ final class UserSessions: @unchecked Sendable {
         _ text: String, _ sessionKey: SessionKey, _ connection: CQLConnection
     ) async throws -> PreparedStatement {
         if let statement = statements[sessionKey]?[text] { return statement }
-        let made = try await connection.prepare(text)
-        statements[sessionKey, default: [:]][text] = made
-        return made
+        let prepared = try await connection.prepare(text)
+        statements[sessionKey, default: [:]][text] = prepared
+        return prepared
     }
 
     private func begin(

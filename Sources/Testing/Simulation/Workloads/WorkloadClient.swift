@@ -119,11 +119,11 @@ package final class WorkloadClient: @unchecked Sendable {
     }
 
     /// Sleeps for a random time, so that clients do not run in lockstep.
-    func rest(_ milliseconds: Int) async {
+    func sleep(_ milliseconds: Int) async {
         try? await cluster.clients.sleep(for: .microseconds(100 + generator.below(milliseconds * 2_000)))
     }
 
-    func rest(exactly duration: Duration) async {
+    func sleep(exactly duration: Duration) async {
         try? await cluster.clients.sleep(for: duration)
     }
 

@@ -77,8 +77,8 @@ package struct ClusterShape: Sendable, Equatable {
         _ generator: inout SeededGenerator, nodeCount: Int, spareCount: Int = 0, isFixed: Bool,
         layout: Layout? = nil
     ) -> ClusterShape {
-        let lots: [Layout] = [.plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters]
-        var chosen: Layout = lots[generator.below(lots.count)]
+        let weightedLayouts: [Layout] = [.plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters]
+        var chosen: Layout = weightedLayouts[generator.below(weightedLayouts.count)]
         let (rackLot, oddLot) = (generator.below(3), generator.below(2))
         if let layout { chosen = layout }
         if chosen == .datacenters, isFixed, nodeCount < 4 { chosen = .plain }

@@ -64,7 +64,7 @@ package final class SimulatedNode: @unchecked Sendable {
         let host = Host(
             time: plain.time, entropy: plain.entropy, disk: plain.disk, network: network,
             background: plain.background, loops: plain.loops, passwords: plain.passwords, objects: plain.objects)
-        let life: Int = beginLife()
+        let process: Int = beginProcess()
         let logs = NodeLog(levels: try configuration.logLevels(), time: host.time) { [weak self] line in
             self?.logLines.append(line)
         }
@@ -75,7 +75,7 @@ package final class SimulatedNode: @unchecked Sendable {
             } catch { outcome.result = .failure(error) }
         }
         await running.wait()
-        guard life == processNumber else { return }
+        guard process == processNumber else { return }
         isChanging = false
         node = try outcome.result?.get()
         isUp = node != nil
@@ -84,11 +84,11 @@ package final class SimulatedNode: @unchecked Sendable {
     /// Stops the node cleanly, flushing its memtables.
     package func stop() async {
         let stopping: Node? = node
-        let life: Int = beginLife()
+        let process: Int = beginProcess()
         let host: Host = machine.host
         let running = host.background.run("stop the node", on: host.loops[0]) { await stopping?.stop() }
         await running.wait()
-        if life == processNumber { kill() }
+        if process == processNumber { kill() }
     }
 
     /// Terminates the process, like SIGKILL.
@@ -108,7 +108,7 @@ package final class SimulatedNode: @unchecked Sendable {
     }
 
     /// Flushes the node and compacts some tables with their change logs, in the background.
-    package func flushAndCompact(merging tables: [UUID]) {
+    package func flushAndCompact(tables: [UUID]) {
         guard let engine = node?.engine, let schema = node?.parts.metadata.current?.schema else { return }
         let logs: [UUID] = schema.sortedKeyspaces.flatMap(\.sortedTables).compactMap {
             (base: TableDefinition) -> UUID? in
@@ -133,18 +133,18 @@ package final class SimulatedNode: @unchecked Sendable {
     ) async throws -> Value {
         guard let running = node else { throw CancellationError() }
         let host: Host = machine.host
-        let life: Int = processNumber
+        let process: Int = processNumber
         let work = LoopWork("operate the node", on: host.loops[0], of: host) { try await body(running) }
         let result: Result<Value, any Error>
         do { result = .success(try await work.value()) } catch { result = .failure(error) }
-        guard life == processNumber else { throw CancellationError() }
+        guard process == processNumber else { throw CancellationError() }
         return try result.get()
     }
 
     /// The running node, or nil if it is down.
     package var running: Node? { node }
 
-    private func beginLife() -> Int {
+    private func beginProcess() -> Int {
         processNumber += 1
         isUp = false
         isChanging = true

@@ -34,15 +34,15 @@ private func moment(_ second: Int) -> Moment {
 
     private func rule(
         _ statements: AccessChecker.Statements, _ attempt: Tried, facts: [AccessFact: Int] = [:],
-        trouble: ClosedRange<Int>? = nil
+        faultPeriod: ClosedRange<Int>? = nil
     ) -> Rule? {
-        var troubles = FaultTimeline()
-        if let trouble {
-            troubles.begin(at: moment(trouble.lowerBound).nanoseconds)
-            troubles.end(at: moment(trouble.upperBound).nanoseconds)
+        var faultTimeline = FaultTimeline()
+        if let faultPeriod {
+            faultTimeline.begin(at: moment(faultPeriod.lowerBound).nanoseconds)
+            faultTimeline.end(at: moment(faultPeriod.upperBound).nanoseconds)
         }
         let checker = AccessChecker(
-            statements, initial: Self.ann.merging(facts) { $1 }, groups: ["staff"], nodes: 1...3, troubles: troubles,
+            statements, initial: Self.ann.merging(facts) { $1 }, groups: ["staff"], nodes: 1...3, faultTimeline: faultTimeline,
             settlingMilliseconds: 10_000)
         return checker.violation([attempt])?.rule
     }
@@ -63,29 +63,29 @@ private func moment(_ second: Int) -> Moment {
         #expect(rule([told(10, nil, revoke)], reads(13, .permitted), facts: facts) == nil)
         #expect(rule([told(10, nil, revoke)], reads(13, .refused), facts: facts) == nil)
         let excepting: Told = told(10, 12, revoke, missing: [2])
-        #expect(rule([excepting], reads(13, .permitted), facts: facts, trouble: 9...14) == nil)
+        #expect(rule([excepting], reads(13, .permitted), facts: facts, faultPeriod: 9...14) == nil)
         #expect(
-            rule([excepting], reads(13, .permitted, at: 3), facts: facts, trouble: 9...14) == .whatIsRevokedIsForbidden)
-        #expect(rule([excepting], reads(18, .permitted), facts: facts, trouble: 9...14) == nil)
+            rule([excepting], reads(13, .permitted, at: 3), facts: facts, faultPeriod: 9...14) == .whatIsRevokedIsForbidden)
+        #expect(rule([excepting], reads(18, .permitted), facts: facts, faultPeriod: 9...14) == nil)
         #expect(
-            rule([excepting], reads(20, .permitted), facts: facts, trouble: 9...14) == .whatIsRevokedIsForbidden,
+            rule([excepting], reads(20, .permitted), facts: facts, faultPeriod: 9...14) == .whatIsRevokedIsForbidden,
             "it has been with the others for some seconds")
     }
 
     @Test func whoeverKnowsOfALaterChangeKnowsOfThoseBefore() {
         let grant: Told = told(10, 11, [.permission("ann", Self.right): 1], isRestricting: false)
         let other: Told = told(12, 13, [.permission("eve", Self.right): 0])
-        #expect(rule([grant], reads(14, .refused), trouble: 9...30) == nil)
-        #expect(rule([grant, other], reads(14, .refused), trouble: 9...30) == .whatIsGrantedWorks)
-        #expect(rule([grant, told(12, 13, [:], missing: [2])], reads(14, .refused), trouble: 9...30) == nil)
+        #expect(rule([grant], reads(14, .refused), faultPeriod: 9...30) == nil)
+        #expect(rule([grant, other], reads(14, .refused), faultPeriod: 9...30) == .whatIsGrantedWorks)
+        #expect(rule([grant, told(12, 13, [:], missing: [2])], reads(14, .refused), faultPeriod: 9...30) == nil)
     }
 
     @Test func aGrantWorksAtOnceWhereNothingIsWrong() {
         let grant: Told = told(10, 11, [.permission("ann", Self.right): 1], isRestricting: false)
         #expect(rule([grant], reads(12, .refused)) == .whatIsGrantedWorks)
-        #expect(rule([grant], reads(12, .refused, at: 1), trouble: 9...30) == .whatIsGrantedWorks, "it was told")
-        #expect(rule([grant], reads(12, .refused), trouble: 9...10) == nil)
-        #expect(rule([grant], reads(17, .refused), trouble: 9...10) == .whatIsGrantedWorks)
+        #expect(rule([grant], reads(12, .refused, at: 1), faultPeriod: 9...30) == .whatIsGrantedWorks, "it was told")
+        #expect(rule([grant], reads(12, .refused), faultPeriod: 9...10) == nil)
+        #expect(rule([grant], reads(17, .refused), faultPeriod: 9...10) == .whatIsGrantedWorks)
         #expect(rule([grant, told(12, nil, [.permission("ann", Self.right): 0])], reads(17, .refused)) == nil)
     }
 
@@ -138,15 +138,15 @@ private func moment(_ second: Int) -> Moment {
 @Suite struct TroubleRecordTests {
     @Test func whatOverlapsIsOneTrouble() {
         var record = FaultTimeline()
-        #expect(record.isCalm(from: 0, to: 100))
+        #expect(record.isFaultFree(from: 0, to: 100))
         record.begin(at: 10)
         record.begin(at: 20)
         record.end(at: 30)
-        #expect(!record.isCalm(from: 35, to: 100), "one is left")
-        #expect(record.calm(after: 15, lasting: 5) == nil)
+        #expect(!record.isFaultFree(from: 35, to: 100), "one is left")
+        #expect(record.endOfFaultFreePeriod(after: 15, lasting: 5) == nil)
         record.end(at: 40)
-        #expect(record.isCalm(from: 0, to: 9) && record.isCalm(from: 41, to: 100))
-        #expect(!record.isCalm(from: 0, to: 10) && !record.isCalm(from: 40, to: 100))
+        #expect(record.isFaultFree(from: 0, to: 9) && record.isFaultFree(from: 41, to: 100))
+        #expect(!record.isFaultFree(from: 0, to: 10) && !record.isFaultFree(from: 40, to: 100))
     }
 
     @Test func calmBeginsAnewAfterEachTrouble() {
@@ -155,9 +155,9 @@ private func moment(_ second: Int) -> Moment {
         record.end(at: 20)
         record.note(at: 24)
         record.note(at: 50)
-        #expect(record.calm(after: 0, lasting: 5) == 5)
-        #expect(record.calm(after: 8, lasting: 5) == 29)
-        #expect(record.calm(after: 30, lasting: 5) == 35)
-        #expect(record.calm(after: 48, lasting: 5) == 55)
+        #expect(record.endOfFaultFreePeriod(after: 0, lasting: 5) == 5)
+        #expect(record.endOfFaultFreePeriod(after: 8, lasting: 5) == 29)
+        #expect(record.endOfFaultFreePeriod(after: 30, lasting: 5) == 35)
+        #expect(record.endOfFaultFreePeriod(after: 48, lasting: 5) == 55)
     }
 }

@@ -20,7 +20,7 @@ private func operation(
     private let drop = ColumnDrop(invoked: moment(10), returned: moment(11))
 
     private func isGood(_ history: ColumnChecker.History, _ drops: [ColumnDrop] = []) -> Bool {
-        ColumnChecker(learningMilliseconds: 3_000).violation(history, drops: drops, of: "column") == nil
+        ColumnChecker(propagationMilliseconds: 3_000).violation(history, drops: drops, of: "column") == nil
     }
 
     private func read(_ from: Int, _ value: Int64?) -> ColumnOperation {

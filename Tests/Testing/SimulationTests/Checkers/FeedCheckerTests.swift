@@ -17,14 +17,14 @@ import Testing
     /// The rules that a result breaks. Write 5 is acknowledged at moment 3, and earlier ones were truncated.
     private func broken(
         by rows: [ObservedChange], from start: FeedCursor.Start = .oldest, in table: FeedTable = .rows, asked: Int = 4,
-        isCalm: Bool = true
+        isFaultFree: Bool = true
     )
         -> [Rule]
     {
         var checker: FeedChecker = FeedChecker(firstNumber: 5)
         var write: FeedWrite = FeedWrite(5, .update, in: table, partition: 0)
-        (write.timestamp, checker.isCalm) = (7, isCalm)
-        checker.writeBegan(write, at: Moment(sequence: 1))
+        (write.timestamp, checker.isFaultFree) = (7, isFaultFree)
+        checker.writeStarted(write, at: Moment(sequence: 1))
         checker.writeSucceeded(write, at: Moment(sequence: 3))
         var cursor: FeedCursor = FeedCursor(table, from: start)
         for row in rows { checker.received(row, by: &cursor, during: Moment(sequence: asked)...Moment(sequence: 9)) }
@@ -41,8 +41,8 @@ import Testing
 
     @Test func aDuplicateNeedsAFaultAndTheSameID() {
         #expect(broken(by: [change(), change()]) == [.changesArriveOnce])
-        #expect(broken(by: [change(), change()], isCalm: false).isEmpty)
-        #expect(broken(by: [change(), change(id: "b")], isCalm: false) == [.changesKeepTheirIDs])
+        #expect(broken(by: [change(), change()], isFaultFree: false).isEmpty)
+        #expect(broken(by: [change(), change(id: "b")], isFaultFree: false) == [.changesKeepTheirIDs])
     }
 
     @Test func aChangeMatchesAWrite() {
@@ -62,12 +62,12 @@ import Testing
         #expect(broken(by: [row], in: .counters) == expected)
     }
 
-    @Test(arguments: [true, false]) func aFailedRequestNeedsAFault(isCalm: Bool) {
+    @Test(arguments: [true, false]) func aFailedRequestNeedsAFault(isFaultFree: Bool) {
         var checker: FeedChecker = FeedChecker()
-        checker.isCalm = isCalm
+        checker.isFaultFree = isFaultFree
         checker.writeFailed(FeedWrite(1, .insert, in: .rows, partition: 0), because: "Timed out")
         _ = checker.readFailed(FeedCursor(.rows, from: .now), because: "Timed out", wallMilliseconds: 0)
-        let expected: [Rule] = isCalm ? [.readersDoNotBlockWrites, .feedResumes] : []
+        let expected: [Rule] = isFaultFree ? [.readersDoNotBlockWrites, .feedResumes] : []
         #expect(checker.violations.map(\.rule) == expected)
     }
 
@@ -76,7 +76,7 @@ import Testing
         var cursor: FeedCursor = FeedCursor(.brief, from: .oldest)
         let write: FeedWrite = FeedWrite(1, .insert, in: .brief, partition: 0)
         checker.received(caughtUp, by: &cursor, during: Moment(sequence: 1)...Moment(sequence: 2))
-        checker.writeBegan(write, at: Moment(sequence: 3))
+        checker.writeStarted(write, at: Moment(sequence: 3))
         checker.writeSucceeded(write, at: Moment(sequence: 4))
         checker.received(caughtUp, by: &cursor, during: Moment(sequence: 5)...Moment(sequence: 6))
         #expect(checker.violations.map(\.rule) == [.feedIsComplete])

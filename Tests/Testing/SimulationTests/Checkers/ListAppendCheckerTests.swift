@@ -7,7 +7,7 @@ import Testing
     /// By default, transactions overlap.
     private func made(_ number: Int, appends: [Int] = [], reads: [Int: [Int]] = [:], from start: Int = 0) -> Transaction
     {
-        var transaction = Transaction(number, began: Moment(sequence: start + number), appends: appends)
+        var transaction = Transaction(number, started: Moment(sequence: start + number), appends: appends)
         (transaction.reads, transaction.outcome) = (reads, .committed(at: Moment(sequence: start + number + 50)))
         return transaction
     }

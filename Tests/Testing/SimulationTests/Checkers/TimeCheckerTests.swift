@@ -16,41 +16,41 @@ import Testing
     }
 
     /// The first write at node 0 and the second one at node 1.
-    private static func pair(_ second: WritePair.Time, restMilliseconds: UInt64, isSeen: Bool = false) -> WritePair {
+    private static func pair(_ second: WritePair.Time, pauseMilliseconds: UInt64, isSeen: Bool = false) -> WritePair {
         let end: UInt64 = 5 * Self.second
-        let next: UInt64 = end + restMilliseconds * 1_000_000
+        let next: UInt64 = end + pauseMilliseconds * 1_000_000
         return WritePair(
-            WritePair.Write(.own, node: 0, began: end - 1, ended: end),
-            WritePair.Write(second, node: 1, began: next, ended: next + 1), isSeen: isSeen)
+            WritePair.Write(.own, node: 0, started: end - 1, ended: end),
+            WritePair.Write(second, node: 1, started: next, ended: next + 1), isSeen: isSeen)
     }
 
     @Test func aLaterWriteThatIsNotSeenIsAViolationWhereClocksAreRight() {
         let checker = TimeChecker(Self.clocks([0, 0, 0]), isQuiet: false)
         for time in [WritePair.Time.sent, .own, .decided] {
-            #expect(checker.violation(Self.pair(time, restMilliseconds: 0), of: "row")?.rule == .laterWriteWins)
-            #expect(checker.violation(Self.pair(time, restMilliseconds: 0, isSeen: true), of: "row") == nil)
+            #expect(checker.violation(Self.pair(time, pauseMilliseconds: 0), of: "row")?.rule == .laterWriteWins)
+            #expect(checker.violation(Self.pair(time, pauseMilliseconds: 0, isSeen: true), of: "row") == nil)
         }
     }
 
     @Test func aFarClockOfAThirdNodeExcusesNobody() {
         let checker = TimeChecker(Self.clocks([0, 0, 30_000]), isQuiet: false)
-        #expect(checker.hasToWin(Self.pair(.sent, restMilliseconds: 0)))
-        #expect(checker.hasToWin(Self.pair(.own, restMilliseconds: 0)))
+        #expect(checker.mustWin(Self.pair(.sent, pauseMilliseconds: 0)))
+        #expect(checker.mustWin(Self.pair(.own, pauseMilliseconds: 0)))
     }
 
     @Test func anEarlierWriteAtANodeThatIsFarAheadMayWinUnlessItWasSeen() {
         let checker = TimeChecker(Self.clocks([30_000, 0, 0]), isQuiet: false)
-        #expect(!checker.hasToWin(Self.pair(.sent, restMilliseconds: 2_000)))
-        #expect(!checker.hasToWin(Self.pair(.own, restMilliseconds: 2_000)))
-        #expect(checker.hasToWin(Self.pair(.decided, restMilliseconds: 0)))
+        #expect(!checker.mustWin(Self.pair(.sent, pauseMilliseconds: 2_000)))
+        #expect(!checker.mustWin(Self.pair(.own, pauseMilliseconds: 2_000)))
+        #expect(checker.mustWin(Self.pair(.decided, pauseMilliseconds: 0)))
     }
 
     @Test func smallDifferencesCountAfterARestOrWhereNothingElseIsWrong() {
         let clocks: [WallClockRecord] = Self.clocks([300, 0, 0])
         for time in [WritePair.Time.sent, .own] {
-            #expect(!TimeChecker(clocks, isQuiet: false).hasToWin(Self.pair(time, restMilliseconds: 0)))
-            #expect(TimeChecker(clocks, isQuiet: false).hasToWin(Self.pair(time, restMilliseconds: 1_100)))
-            #expect(TimeChecker(clocks, isQuiet: true).hasToWin(Self.pair(time, restMilliseconds: 0)))
+            #expect(!TimeChecker(clocks, isQuiet: false).mustWin(Self.pair(time, pauseMilliseconds: 0)))
+            #expect(TimeChecker(clocks, isQuiet: false).mustWin(Self.pair(time, pauseMilliseconds: 1_100)))
+            #expect(TimeChecker(clocks, isQuiet: true).mustWin(Self.pair(time, pauseMilliseconds: 0)))
         }
     }
 }

@@ -75,7 +75,7 @@ import Testing
             for id in 0..<20 { try await write(cluster, 0, .quorum, "DELETE FROM k.t WHERE id = \(id)") }
             try await cluster.clients.sleep(for: .seconds(graceSeconds + windowSeconds))
             let table: UUID = try await id(cluster)
-            for node in [0, 1] { cluster.nodes[node].flushAndCompact(merging: [table]) }
+            for node in [0, 1] { cluster.nodes[node].flushAndCompact(tables: [table]) }
             try await cluster.clients.sleep(for: .seconds(20))
             try await cluster.nodes[2].restart()
             try await cluster.clients.sleep(for: RepairRunTests.repairRounds)
